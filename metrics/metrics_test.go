@@ -70,9 +70,9 @@ func do(t *testing.T, s *server.Server, commands ...[]string) {
 // TestFieldsExist holds that the server writes every field of INFO that a metric is made of.
 func TestFieldsExist(t *testing.T) {
 	files, _ := filepath.Glob("../server/*.go")
-	shards, _ := filepath.Glob("../server/internal/sharding/*.go")
+	subsystems, _ := filepath.Glob("../server/internal/*/*.go")
 	source := ""
-	for _, name := range slices.Concat(files, shards, []string{"../persistence/metrics.go", "../internal/feature/live/status.go",
+	for _, name := range slices.Concat(files, subsystems, []string{"../persistence/metrics.go", "../internal/feature/live/status.go",
 		"../replica/store.go"}) {
 		text, err := os.ReadFile(name)
 		if err != nil {
