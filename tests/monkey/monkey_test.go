@@ -64,7 +64,7 @@ func TestOracles(t *testing.T) {
 		want string
 	}{
 		{[]string{"DEBUG", "PANIC"}, "the server ended: panic"},
-		{[]string{"DEBUG", "SLEEP", "20"}, "in github.com/evald/evald/server.(*Server).debug"},
+		{[]string{"DEBUG", "SLEEP", "20"}, "in github.com/evald/evald/server.(*debugCommand).run"},
 		{[]string{"SET", "k:s1", loginMark}, "operator was shown"},
 		{[]string{"DEBUG", "CLOCK", "4000000000000000"}, "BLPOP with a timeout"},
 	} {
