@@ -66,7 +66,7 @@ func (c *core) leads() bool {
 // stepDown makes the server a follower. If all its turns are committed, clean is true, and it continues with the entry after lastApplied.
 func (c *core) stepDown() (clean bool, lastApplied uint64) {
 	l := &c.lead
-	clean = c.drained() && !l.writing && !l.lost
+	clean = c.drained() && !l.lost
 	l.term = 0
 	c.reads.turns = nil
 	if !clean {

@@ -43,9 +43,10 @@ type large struct {
 // left reports whether there are parts to propose.
 func (g *large) left() bool { return len(g.data) > 0 }
 
-// drained reports whether every turn of the server is committed.
+// drained reports whether every turn of the server is committed. While the server writes a turn it holds no lock, so the batch must
+// not be read.
 func (c *core) drained() bool {
-	return c.lead.batch.empty() && !c.large.left() && len(c.lead.flights) == 0
+	return !c.lead.writing && c.lead.batch.empty() && !c.large.left() && len(c.lead.flights) == 0
 }
 
 // takesRows reports whether there is room for the rows of another turn. A server that has lost the lead will soon notice.

@@ -88,3 +88,14 @@ func TestLargeBatchWaits(t *testing.T) {
 		t.Error("the batch is lost, and the server goes on with its rows")
 	}
 }
+
+// A leadership transfer asks from another goroutine, while the server may be writing rows.
+func TestOpenTurnIsNotDrained(t *testing.T) {
+	var c core
+	if !c.drained() {
+		t.Fatal("a node without turns is not drained")
+	}
+	if c.begin(); c.drained() {
+		t.Error("a turn that has begun counts as committed")
+	}
+}
