@@ -55,25 +55,26 @@ type fakeNode struct {
 	ended   chan error // takes the result of the server's last Serve
 
 	// The cluster's mutex guards the rest.
-	server  *Server
-	view    *cluster.View
-	notify  func()
-	accept  func(net.Conn)
-	batch   []func(engine.RowWriter)
-	durable uint64
-	wall    int64
-	applied int           // so much of the log is in the keyspace
-	leads   bool          // Lead has returned true
-	lost    bool          // a turn was handed over that will never be committed
-	match   int           // so much of the log is on its disk
-	behind  bool          // Follow gives nothing
-	silence time.Duration // since it heard the leader
-	stalls  bool          // its disk stands still
-	cut     bool          // no other node hears of this one
-	noLease bool
-	joins   bool // it does not know the members yet
-	asked   []fakeRead
-	changes []cluster.Change
+	server   *Server
+	view     *cluster.View
+	notify   func()
+	accept   func(net.Conn)
+	batch    []func(engine.RowWriter)
+	durable  uint64
+	wall     int64
+	applied  int           // so much of the log is in the keyspace
+	leads    bool          // Lead has returned true
+	lost     bool          // a turn was handed over that will never be committed
+	match    int           // so much of the log is on its disk
+	behind   bool          // Follow gives nothing
+	silence  time.Duration // since it heard the leader
+	stalls   bool          // its disk stands still
+	cut      bool          // no other node hears of this one
+	noLease  bool
+	joins    bool // it does not know the members yet
+	asked    []fakeRead
+	changes  []cluster.Change
+	stopping bool // stop has been called
 }
 
 // fakeRead is a call of ReadIndex that waits until Follow has given the log up to index.
@@ -136,6 +137,9 @@ func freeAddrs(t testing.TB, n int) (addrs []*net.TCPAddr) {
 
 // start runs the node's server, and makes a new one whenever Serve returns ErrReload. It returns when the first one is ready.
 func (n *fakeNode) start() {
+	n.c.mu.Lock()
+	n.stopping = false
+	n.c.mu.Unlock()
 	first := make(chan struct{})
 	ready := sync.OnceFunc(func() { close(first) })
 	go func() {
@@ -156,6 +160,9 @@ func (n *fakeNode) start() {
 			}
 			n.c.mu.Lock()
 			n.server = s
+			if n.stopping { // the previous server reloaded before it saw the request
+				s.stop("the test has ended it")
+			}
 			n.c.mu.Unlock()
 			err = s.Serve()
 		}
@@ -173,6 +180,7 @@ func (n *fakeNode) start() {
 func (n *fakeNode) stop() error {
 	n.c.mu.Lock()
 	s := n.server
+	n.stopping = true
 	n.c.mu.Unlock()
 	s.Close()
 	err := <-n.ended
