@@ -39,7 +39,7 @@ func TestAPIDiff(t *testing.T) {
 		for _, change := range lines(report) {
 			name, what, _ := strings.Cut(change, ": ")
 			switch {
-			case private.MatchString(name):
+			case private.MatchString(name), onlyMoved(what):
 			case strings.HasPrefix(what, "value changed") && (versions.MatchString(name) || isProse(what)):
 			case i < len(all)-1 && what != "removed": // where releases contradict, the newest stands
 			default:
@@ -47,6 +47,16 @@ func TestAPIDiff(t *testing.T) {
 			}
 		}
 	}
+}
+
+var internalQualifier = regexp.MustCompile(regexp.QuoteMeta(module) + `/internal/[\w/]+\.`)
+
+// onlyMoved reports whether a change only puts types into another internal package, whose path no program can name. TestReleases
+// compares the fields and methods behind an alias.
+func onlyMoved(change string) bool {
+	types, changed := strings.CutPrefix(internalQualifier.ReplaceAllString(change, ""), "changed from ")
+	from, to, _ := strings.Cut(types, " to ")
+	return changed && from == to
 }
 
 // isProse reports whether the first string literal of a text has several words.
