@@ -1,9 +1,9 @@
 package benchmarks
 
 import (
+	"fmt"
 	"os"
-	"regexp"
-	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/measure"
@@ -22,7 +22,11 @@ func instructions(t *testing.T) {
 			}
 			results := single(measure.Programs("previous"), func(program string) []float64 {
 				p := measure.Find(t, program) // the difference of two runs leaves out the start and the shutdown
-				return []float64{(countInstructions(t, p, c, workload, many) - countInstructions(t, p, c, workload, few)) / float64(many-few)}
+				long, short := countInstructions(t, p, c, workload, many), countInstructions(t, p, c, workload, few)
+				if long.total <= short.total {
+					t.Fatalf("%s, %v, %s: the shorter run took more instructions, most of them in %s", workload, c, program, short.hottest)
+				}
+				return []float64{(long.total - short.total) / float64(many-few)}
 			})
 			table.Row(results, workload, c)
 			for i, r := range results {
@@ -34,8 +38,13 @@ func instructions(t *testing.T) {
 	}
 }
 
+type instructionCount struct {
+	total   float64
+	hottest string // the function with the most
+}
+
 // countInstructions covers a server from its start to its end. The garbage collector is off, because the number of its cycles would vary.
-func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) float64 {
+func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) (count instructionCount) {
 	addr, dir := proctest.FreeAddr(t), t.TempDir()
 	stop := launch(t, addr, "env", append([]string{"GOGC=off", "GODEBUG=asyncpreemptoff=1", "valgrind", "-q", "--tool=cachegrind",
 		"--cache-sim=no", "--cachegrind-out-file=" + dir + "/counts", p.Path, "serve", "--addr", addr, "--dir", dir + "/data"},
@@ -44,7 +53,17 @@ func countInstructions(t *testing.T, p measure.Program, c measure.Config, worklo
 	stop()
 	counts, err := os.ReadFile(dir + "/counts")
 	must(t, err)
-	total, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^summary: (\d+)`).FindSubmatch(counts)[1]), 64)
-	must(t, err)
-	return total
+	function, byFunction := "", map[string]float64{}
+	for line := range strings.Lines(string(counts)) {
+		var number, n float64
+		if name, ok := strings.CutPrefix(line, "fn="); ok {
+			function = strings.TrimSpace(name)
+		} else if _, err := fmt.Sscan(line, &number, &n); err == nil { // a line of source, and its instructions
+			count.total += n
+			if byFunction[function] += n; byFunction[function] > byFunction[count.hottest] {
+				count.hottest = function
+			}
+		}
+	}
+	return count
 }
