@@ -112,10 +112,16 @@ func TestFullDisk(t *testing.T) {
 	leader, value := c.Leader(t), ""
 	_, port, _ := net.SplitHostPort(c.Addrs[0])
 	lagging := regexp.MustCompile(`port=` + port + `,state=online,offset=\d+,lag=[2-9]`)
+	const largeWrites = 40 // 50 MB: the time to catch up on a small disk must not depend on how fast this loop writes
+	writes := 0
 	proctest.Await(t, "lag in the leader's INFO", func() bool {
 		value = strconv.FormatInt(time.Now().UnixNano(), 10)
+		padding := ""
+		if writes++; writes <= largeWrites {
+			padding = strings.Repeat(value, 64<<10)
+		}
 		// A follower takes entries while they fit into its reserve, because they may be deletions.
-		if _, err := c.Do(leader, "MSET", "k", value, "{k}padding", strings.Repeat(value, 64<<10)); err != nil {
+		if _, err := c.Do(leader, "MSET", "k", value, "{k}padding", padding); err != nil {
 			t.Fatal(err)
 		}
 		info, _ := c.Do(leader, "INFO", "replication")
