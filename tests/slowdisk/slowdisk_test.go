@@ -103,7 +103,8 @@ func (n *node) turns() (turns int64) {
 
 func (n *node) dial() *proctest.Conn {
 	c := proctest.Dial(n.t, n.Addr())
-	c.Timeout = timeout
+	limit := time.AfterFunc(timeout, func() { c.Close() }) // for the whole connection, including its polls
+	n.t.Cleanup(func() { limit.Stop() })
 	return c
 }
 
