@@ -14,11 +14,12 @@ import (
 const maxRecorded = 1000 // functions
 
 const (
-	errCannotRecord  command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
-	errManyRecorded  command.Error = "ERR Too many scripts and functions are being recorded"
-	errNoErrorGroup  command.Error = "ERR No such id in SCRIPT ERRORS"
-	errNoRecording   command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
-	errOwnerData     command.Error = "NOPERM This function runs as the owner of its library: this needs that user, or permission to DUMP all keys"
+	errCannotRecord command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
+	errManyRecorded command.Error = "ERR Too many scripts and functions are being recorded"
+	errNoErrorGroup command.Error = "ERR No such id in SCRIPT ERRORS"
+	errNoRecording  command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
+	errOwnerData    command.Error = "NOPERM This function runs as the owner of its library: this needs that user, " +
+		"or permission to DUMP all keys"
 	errRecordingKeys command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
 )
 

@@ -111,7 +111,8 @@ type TypeInfo struct {
 }
 
 func (ms *modules) init(vm *interpreter, host moduleHost, ld *loader, errorHandler lua.Value) {
-	*ms = modules{interpreter: vm, host: host, loader: ld, libs: ld.libs, onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame),
+	*ms = modules{interpreter: vm, host: host, loader: ld, libs: ld.libs, onResult: ms.deliver,
+		body:         vm.state.NewNative("command", ms.callFrame),
 		errorHandler: errorHandler}
 	u := &vm.run
 	ms.api = module.New(apiHost{ms}, module.Run{Frames: &u.frames, Ctx: &u.ctx, Script: &u.script, MaxMemory: &u.maxMemory, Calls: &u.calls,

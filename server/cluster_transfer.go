@@ -33,7 +33,7 @@ type handover struct {
 // transferTimeouts is how many election timeouts a handover may take. By default that is as long as Redis gives a manual failover.
 const transferTimeouts = 10
 
-// leadership transfers the lead: on CLUSTER FAILOVER, before a shutdown, and to the node that replica-priority prefers.
+// leadership runs leadership transfers: on CLUSTER FAILOVER, before a shutdown, and to the node that replica-priority prefers.
 type leadership struct {
 	config  *config.Table
 	clock   *clock.Clock
@@ -88,7 +88,7 @@ func (l *leadership) clusterFailover(x *command.Ctx) error {
 	return l.peers.askLeader(x, [][]byte{[]byte("CLUSTER"), []byte("FAILOVER"), []byte("TO"), []byte(m.view.Node(to).Name())})
 }
 
-// transfer gives the lead to another node. done is called on the loop's goroutine.
+// transfer makes another node the leader. done is called on the loop's goroutine.
 func (l *leadership) transfer(to uint64, done func(error)) {
 	if l.member.handover != nil {
 		done(errors.New("a leadership transfer is already in progress"))

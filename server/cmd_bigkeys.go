@@ -91,7 +91,7 @@ func (k *keyScan) bigkeys(x *command.Ctx) error {
 	return nil
 }
 
-// step goes on with the walk, and answers the client at its end.
+// step continues the scan, and replies to the client at its end.
 func (k *keyScan) step() {
 	b := k.current
 	switch {

@@ -68,7 +68,7 @@ type fakeNode struct {
 	match    int           // so much of the log is on its disk
 	behind   bool          // Follow gives nothing
 	silence  time.Duration // since it heard the leader
-	stalls   bool          // its disk stands still
+	stalls   bool          // its disk is stalled
 	cut      bool          // no other node hears of this one
 	noLease  bool
 	joins    bool // it does not know the members yet

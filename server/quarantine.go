@@ -14,7 +14,7 @@ import (
 	"github.com/evald/evald/server/config"
 )
 
-// quarantine reports those rows.
+// quarantine reports the stored libraries, users and parameters that are inactive.
 type quarantine struct {
 	config  *config.Table
 	log     *slog.Logger
@@ -23,7 +23,7 @@ type quarantine struct {
 	scripts *scripting.Runtime
 }
 
-// list lists what is set aside now.
+// list returns what is quarantined now.
 func (q *quarantine) list() []scripting.SetAside {
 	list := q.scripts.SetAside()
 	for _, name := range sortedNames(q.acl.users) {

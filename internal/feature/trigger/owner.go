@@ -24,8 +24,8 @@ type Deployer struct {
 func (d *Dispatcher) FunctionOwner(library string) (string, error) {
 	switch row := d.catalog.rows[library]; {
 	case row == nil || !row.Granted:
-		return "", command.Error("ERR library '" + library + "' has no owner yet, because it was restored, imported, replicated or rolled back: " +
-			"review its code, and run TRIGGER OWNER " + library + " <user>")
+		return "", command.Error("ERR library '" + library + "' has no owner yet, because it was restored, imported, replicated or " +
+			"rolled back: review its code, and run TRIGGER OWNER " + library + " <user>")
 	case !d.host.HasUser(row.owner):
 		return "", command.Error("ERR the owner of library '" + library + "' no longer exists: see TRIGGER OWNER")
 	default:
