@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,13 +12,28 @@ import (
 
 // names gives the nodes' ids, ports and addresses names that do not change from run to run.
 func (c *fakeCluster) names(text string) string {
-	var pairs []string
+	ports := map[string]string{}
 	for i, n := range c.nodes {
-		pairs = append(pairs, (&cluster.Node{ID: n.id}).Name(), fmt.Sprintf("ID%d", i),
-			fmt.Sprint(n.port+cluster.PeerOffset), fmt.Sprintf("BUS%d", i),
-			n.options.Addr, fmt.Sprintf("ADDR%d", i), fmt.Sprint(n.port), fmt.Sprintf("PORT%d", i))
+		text = strings.ReplaceAll(text, (&cluster.Node{ID: n.id}).Name(), fmt.Sprintf("ID%d", i))
+		text = strings.ReplaceAll(text, n.options.Addr, fmt.Sprintf("ADDR%d", i))
+		ports[fmt.Sprint(n.port)] = fmt.Sprintf("PORT%d", i)
 	}
-	return strings.NewReplacer(pairs...).Replace(text)
+	return portInReply.ReplaceAllStringFunc(text, func(match string) string {
+		parts := portInReply.FindStringSubmatch(match)
+		return parts[1] + cmp.Or(ports[parts[2]], parts[2])
+	})
+}
+
+// portInReply finds a port by what precedes it. The number alone could be a slot.
+var portInReply = regexp.MustCompile(`((?:127\.0\.0\.1|port)[" :=]+)(\d+)`)
+
+func TestNamesLeaveSlotsAlone(t *testing.T) {
+	c := newFakeCluster(t, 1, nil)
+	port := c.nodes[0].port
+	got := c.names(fmt.Sprintf(`-MOVED %d 127.0.0.1:%[1]d, [0 %[1]d ["127.0.0.1" %[1]d]]`, port))
+	if want := fmt.Sprintf(`-MOVED %d ADDR0, [0 %[1]d ["127.0.0.1" PORT0]]`, port); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 // script does commands, each followed by the reply it must get. "id: command" is for the connection id, which is made when
