@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 )
@@ -116,6 +117,7 @@ func TestDefaults(t *testing.T) {
 		t.Run("single/"+job.name, func(t *testing.T) {
 			p := proctest.StartNode(t, bin)
 			script, want := job.run(target{dial(t, p.Addr), bin})
+			p.StartTimeout = 2 * time.Minute
 			p.Restart()
 			dial(t, p.Addr).Want(want, "EVAL", script, "0")
 		})

@@ -51,7 +51,7 @@ func DialWhenUp(tb testing.TB, addr string) *Conn {
 // NewConn takes over an open connection to addr, such as one with TLS, until the test ends.
 func NewConn(tb testing.TB, addr string, nc net.Conn) *Conn {
 	tb.Cleanup(func() { nc.Close() })
-	return &Conn{Conn: nc, Addr: addr, TB: tb, Timeout: 2 * time.Minute, in: bufio.NewReader(nc)}
+	return &Conn{Conn: nc, Addr: addr, TB: tb, Timeout: time.Minute, in: bufio.NewReader(nc)}
 }
 
 // DialClient is Dial for a caller that must outlive a failure of the connection. The client returns errors and has no timeout.

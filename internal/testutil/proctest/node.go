@@ -10,15 +10,13 @@ import (
 // A Node is a single server that belongs to a test. It keeps its address and directory through restarts.
 type Node struct {
 	*Process
-	Dir string
+	Dir          string
+	StartTimeout time.Duration // how long Restart waits for an answer; a test with a large store raises it
 
 	tb   testing.TB
 	bin  string
 	args []string
 }
-
-// readyTimeout is long enough for a large store on a busy machine. A server that exits fails at once.
-const readyTimeout = 2 * time.Minute
 
 // StartNode runs `evald serve` with these arguments, and returns when it answers. Without --dir it gets a new directory. The node is
 // killed when the test ends. A panic in its log fails the test, and a failed test prints the end of the log.
@@ -30,7 +28,7 @@ func StartNode(tb testing.TB, bin string, args ...string) *Node {
 // StartNodeAt is StartNode with an address of the caller's choice.
 func StartNodeAt(tb testing.TB, bin, addr string, args ...string) *Node {
 	tb.Helper()
-	n := &Node{tb: tb, bin: bin, args: slices.Clone(args)}
+	n := &Node{StartTimeout: 20 * time.Second, tb: tb, bin: bin, args: slices.Clone(args)}
 	if i := slices.Index(args, "--dir"); i >= 0 {
 		n.Dir = args[i+1]
 	} else {
@@ -63,7 +61,7 @@ func (n *Node) start(addr string, more []string) {
 			n.tb.Logf("evald at %s:\n%s", addr, log[max(0, len(log)-3000):])
 		}
 	})
-	if err := p.Ready(readyTimeout); err != nil {
+	if err := p.Ready(n.StartTimeout); err != nil {
 		n.tb.Fatal(err)
 	}
 }
