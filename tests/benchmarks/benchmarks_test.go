@@ -1,4 +1,4 @@
-// Package benchmarks runs one benchmark by its name: make bench NAME=tls. docs/build/benchmark-tool.md describes the options.
+// Package benchmarks runs one benchmark by its name: make bench NAME=tls. docs/internals/bench.md describes the options.
 package benchmarks
 
 import (
