@@ -32,7 +32,8 @@ type restClient struct {
 }
 
 func newRESTClient(t *testing.T, port string) restClient {
-	c := restClient{t: t, http: &http.Client{Transport: &http.Transport{}, Timeout: time.Minute}, url: "http://127.0.0.1:" + port, token: "app:pw"}
+	c := restClient{t: t, http: &http.Client{Transport: &http.Transport{}, Timeout: time.Minute},
+		url: "http://127.0.0.1:" + port, token: "app:pw"}
 	t.Cleanup(c.http.CloseIdleConnections)
 	return c
 }
@@ -143,7 +144,8 @@ func TestRESTRunsNothingOfABadRequest(t *testing.T) {
 		c.starts("/pipeline", "["+set+tail, "400 ")
 		c.starts("/multi-exec", "["+set+tail, "400 ")
 	}
-	c.starts("/pipeline", "["+strings.Repeat(set+",", 3)+set+"]", `413 {"error":"ERR the request was not run: it exceeds rest-max-commands (3)`)
+	c.starts("/pipeline", "["+strings.Repeat(set+",", 3)+set+"]",
+		`413 {"error":"ERR the request was not run: it exceeds rest-max-commands (3)`)
 	c.starts("/set/k", strings.Repeat("x", 102_401), `413 {"error":"ERR the request was not run: it exceeds rest-max-body`)
 	chunked := struct{ io.Reader }{strings.NewReader(strings.Repeat("x", 102_401))}
 	if got := responseText(c.open(t.Context(), "/set/k", chunked)); !strings.HasPrefix(got, "413") {
@@ -245,7 +247,8 @@ func TestRESTEvents(t *testing.T) {
 	w.call("PUBLISH", "c,\n", "a\nmessage,x,y\r\n b")
 	next("data: pmessage,c*,c%2C%0A,a\ndata:message,x,y\ndata:  b\n")
 
-	w.load("#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, callback=function(k) return redis.call('GET', k[1]) end}")
+	w.load("#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, " +
+		"callback=function(k) return redis.call('GET', k[1]) end}")
 	const channel = "__live__%3A%5B%22f%22%2C%5B%22k%22%5D%2C%5B%5D%5D"
 	next = c.events("/subscribe/" + channel)
 	next("data: subscribe," + channel + ",1")

@@ -52,7 +52,8 @@ func (m *ownerModel) write(library string) string {
 		source += fmt.Sprintf("redis.export{probe = probe, flags = {%s}}", []string{"", "'run-as-owner'"}[m.IntN(2)])
 	} else {
 		source += []string{"local helper = redis.require('helper')", "local helper = {probe = function() return '' end, flags = {}}"}[m.IntN(2)]
-		source += fmt.Sprintf("\nredis.register_function{function_name = '%s', flags = %s, callback = function() return probe() .. helper.probe() end}",
+		source += fmt.Sprintf("\nredis.register_function{function_name = '%s', flags = %s, "+
+			"callback = function() return probe() .. helper.probe() end}",
 			library, []string{"{}", "{'run-as-owner'}", "{'run-as-owner'}", "helper.flags"}[m.IntN(4)])
 		if m.IntN(4) == 0 {
 			source += "\nredis.register_timer{name = 'timer_" + library + "', callback = function() end}"

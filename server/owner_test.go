@@ -142,7 +142,8 @@ func TestCallersCodeNeverRunsAsOwner(t *testing.T) {
 			t.Errorf("%s: %s, want a refusal", top, got)
 		}
 	}
-	admin.load("#!lua name=frozen\nlocal t = {}\nredis.export{set = function(f) t.f = f end}\nlocal hook = function() return t.f() end" + flagged)
+	admin.load("#!lua name=frozen\nlocal t = {}\nredis.export{set = function(f) t.f = f end}\n" +
+		"local hook = function() return t.f() end" + flagged)
 	if got := eve.do(`EVAL "redis.require('frozen').set(function() end)" 0`); !strings.Contains(got, "readonly") {
 		t.Errorf("a script has left a function in the library: %s", got)
 	}

@@ -209,9 +209,8 @@ func Commands() *command.Table {
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connections.connection(), s.connections.client(),
-		s.transactions.commands(), s.hub.commands(),
-		s.configs.commands(), s.administration(), s.cluster.commands(), s.repl.Commands(), s.triggers.Commands(),
-		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrator.spec()}), command.Docs())
+		s.transactions.commands(), s.hub.commands(), s.configs.commands(), s.administration(), s.cluster.commands(), s.repl.Commands(),
+		s.triggers.Commands(), s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrator.spec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
 		if !s.env.Redis74 {

@@ -39,7 +39,8 @@ func TestRestoreThroughFaults(t *testing.T) {
 				}
 				return false
 			})
-			out := evald(t, bin, " 2 keys", "restore", "--from", "s3://backups/a", "--config", writeConfig(t, settings), "--dir", t.TempDir())
+			out := proctest.Tool(t, bin, " 2 keys",
+				"restore", "--from", "s3://backups/a", "--config", writeConfig(t, settings), "--dir", t.TempDir())
 			if mock.Injected() == before || strings.Contains(out, "corrupt") {
 				t.Errorf("after %d faults: %s", mock.Injected()-before, out)
 			}
@@ -92,7 +93,7 @@ func TestKindsOfCredentials(t *testing.T) {
 			p := serve(t, bin, t.TempDir(), settings...)
 			want(t, p.Addr, "OK", "SET", "a", "1")
 			archived(t, p.Addr)
-			evald(t, bin, " 1 keys", "restore", "--from", "s3://backups/a", "--config", writeConfig(t, settings), "--dir", t.TempDir())
+			proctest.Tool(t, bin, " 1 keys", "restore", "--from", "s3://backups/a", "--config", writeConfig(t, settings), "--dir", t.TempDir())
 			list := proctest.Command(bin, "restore", "--from", "s3://backups/a", "--list")
 			list.Env = append(list.Environ(), environment...)
 			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), "restorable") {

@@ -94,16 +94,6 @@ func want(t *testing.T, addr, pattern string, args ...string) {
 	}
 }
 
-// evald runs the command line, whose output must match. It must fail if the pattern begins with "evald: ".
-func evald(t *testing.T, bin, pattern string, args ...string) string {
-	t.Helper()
-	out, err := proctest.Command(bin, args...).CombinedOutput()
-	if (err != nil) != strings.HasPrefix(pattern, "evald: ") || !regexp.MustCompile(pattern).Match(out) {
-		t.Fatalf("evald %q: %v\n%s\nwant %s", args, err, out, pattern)
-	}
-	return string(out)
-}
-
 func info(addr string) reply.Info {
 	text, _ := proctest.Do(addr, "INFO", "persistence")
 	return reply.ParseInfo(text)

@@ -178,16 +178,16 @@ func runLedger(t *testing.T, bin string, restore []string, d deployment, r *rand
 		a := accounts[r.IntN(len(accounts))]
 		instants = append(instants, []int64{began + r.Int64N(ended-began), entryTime(a.acked[r.IntN(len(a.acked))])}[r.IntN(2)])
 	}
-	list := evald(t, bin, "restorable", slices.Concat(restore, []string{"--list"})...)
+	list := proctest.Tool(t, bin, "restorable", slices.Concat(restore, []string{"--list"})...)
 	gaps := 0
 	for _, until := range append(instants, ended) {
 		dir, args := t.TempDir(), slices.Concat(restore, []string{"--until", host.FormatTime(until), "--dir"})
 		if inGap(list, host.FormatTime(until)) {
-			evald(t, bin, "evald: .*gap in the archive", append(args, dir)...)
+			proctest.Tool(t, bin, "!evald: .*gap in the archive", append(args, dir)...)
 			gaps++
 			continue
 		}
-		out := evald(t, bin, "restored", append(args, dir)...)
+		out := proctest.Tool(t, bin, "restored", append(args, dir)...)
 		m := regexp.MustCompile(`restored the state at (\S+) .*?(?:--shards (\d+))?\n`).FindStringSubmatch(out)
 		at, _ := time.Parse(time.RFC3339, m[1])
 		if back := until - at.UnixMicro(); back < 0 || back > 0 && !strings.Contains(out, "changing hands") {
@@ -315,7 +315,7 @@ func openShards(t *testing.T, bin, dir string, count int, args ...string) (strin
 	}
 	s.Start(t, 0)
 	s.AwaitWhole(t)
-	evald(t, bin, "", "cluster", "status", "--check", "--addr", s.Addrs[0])
+	proctest.Tool(t, bin, "", "cluster", "status", "--check", "--addr", s.Addrs[0])
 	return s.Addrs[0], func() {
 		shutDown(s.Nodes[0])
 		os.RemoveAll(s.Dir(0))

@@ -60,19 +60,19 @@ func TestUndoAFlush(t *testing.T) {
 	want(t, live.Addr, "OK", "SET", "user:1", "new")
 	archived(t, live.Addr)
 
-	list := evald(t, bin, `(?s)restorable.*name=shop.*SWAPDB 1 2.*FLUSHALL.*FUNCTION FLUSH.*FLUSHDB" +db=0 user="ann"`,
+	list := proctest.Tool(t, bin, `(?s)restorable.*name=shop.*SWAPDB 1 2.*FLUSHALL.*FUNCTION FLUSH.*FLUSHDB" +db=0 user="ann"`,
 		"restore", "--from", url, "--list")
 	flush := regexp.MustCompile(`(\S+) +"FLUSHALL" +db=0 user="ann" client=127.0.0.1:\d+ name="deploy"`).FindStringSubmatch(list)
 	if flush == nil || strings.Contains(list, "broken") || !regexp.MustCompile(`FLUSHALL.*ann.*`+flush[1]).MatchString(live.Log()) {
 		t.Fatalf("%s\n%s", list, live.Log())
 	}
 	restored := t.TempDir()
-	evald(t, bin, "(?s)checkpoint.*commits.*7 keys.*restored the state at "+flush[1],
+	proctest.Tool(t, bin, "(?s)checkpoint.*commits.*7 keys.*restored the state at "+flush[1],
 		"restore", "--from", url, "--until", flush[1], "--dir", restored)
-	evald(t, bin, "evald: .*holds a store", "restore", "--from", url, "--dir", restored)
+	proctest.Tool(t, bin, "!evald: .*holds a store", "restore", "--from", url, "--dir", restored)
 
-	evald(t, bin, "evald: .*add --missing", "import", restored, "--to", live.Addr)
-	evald(t, bin, "^warning: waiting timer jobs.* has 1\\..*\n4 keys and 0 function libraries.* 1 existing",
+	proctest.Tool(t, bin, "!evald: .*add --missing", "import", restored, "--to", live.Addr)
+	proctest.Tool(t, bin, "^warning: waiting timer jobs.* has 1\\..*\n4 keys and 0 function libraries.* 1 existing",
 		"import", restored, "--to", live.Addr, "--missing", "--match", "user:*")
 	want(t, live.Addr, `^\[new old old \]$`, "MGET", "user:1", "user:2", "user:3", "other")
 	want(t, live.Addr, `^3[56]\d\d$`, "TTL", "user:3")
@@ -93,18 +93,18 @@ func TestUndoAFlush(t *testing.T) {
 	if !maps.Equal(before, after) {
 		t.Error("the restored server has changed the history that it came from")
 	}
-	evald(t, bin, "7 keys", "restore", "--from", url, "--dir", t.TempDir())
-	evald(t, bin, "7 keys", "restore", "--from", url, "--until", flush[1], "--dir", t.TempDir())
+	proctest.Tool(t, bin, "7 keys", "restore", "--from", url, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "7 keys", "restore", "--from", url, "--until", flush[1], "--dir", t.TempDir())
 
 	// Both run, as in a drill.
 	live = serve(t, bin, dir, "archive-url="+url)
 	archived(t, live.Addr)
 	both := archived(t, second.Addr)
 	archived(t, live.Addr)
-	evald(t, bin, "evald: .*several histories", "restore", "--from", url, "--until", both, "--dir", t.TempDir())
-	evald(t, bin, "5 keys", "restore", "--from", url, "--history", info(live.Addr)["archive_history"], "--dir", t.TempDir())
-	evald(t, bin, "^1 keys written, 0 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing", "--match", "oth*")
-	evald(t, bin, "^1 keys written, 6 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing")
+	proctest.Tool(t, bin, "!evald: .*several histories", "restore", "--from", url, "--until", both, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "5 keys", "restore", "--from", url, "--history", info(live.Addr)["archive_history"], "--dir", t.TempDir())
+	proctest.Tool(t, bin, "^1 keys written, 0 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing", "--match", "oth*")
+	proctest.Tool(t, bin, "^1 keys written, 6 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing")
 	want(t, live.Addr, "new", "GET", "user:1")
 
 	empty := serve(t, bin, t.TempDir(), "archive-url="+url)
@@ -117,16 +117,16 @@ func TestRefusals(t *testing.T) {
 	url := "file://" + root
 	restore := func(pattern string, args ...string) {
 		t.Helper()
-		evald(t, bin, pattern, append([]string{"restore", "--from", url, "--dir", to}, args...)...)
+		proctest.Tool(t, bin, pattern, append([]string{"restore", "--from", url, "--dir", to}, args...)...)
 	}
 	serveWith := func(pattern string, args ...string) {
 		t.Helper()
-		evald(t, bin, pattern, append([]string{"serve", "--addr", "127.0.0.1:" + proctest.FreePort(t), "--dir", dir}, args...)...)
+		proctest.Tool(t, bin, pattern, append([]string{"serve", "--addr", "127.0.0.1:" + proctest.FreePort(t), "--dir", dir}, args...)...)
 	}
-	restore("evald: .*foreign archive")
-	serveWith("evald: .*outside the data directory", "--set", "archive-url=file://"+dir+"/archive")
-	serveWith("evald: .*nothing to archive", "--in-memory", "--set", "archive-url="+url)
-	serveWith("evald: .*archive-s3-endpoint", "--set", "archive-url=s3://bucket")
+	restore("!evald: .*foreign archive")
+	serveWith("!evald: .*outside the data directory", "--set", "archive-url=file://"+dir+"/archive")
+	serveWith("!evald: .*nothing to archive", "--in-memory", "--set", "archive-url="+url)
+	serveWith("!evald: .*archive-s3-endpoint", "--set", "archive-url=s3://bucket")
 
 	p := serve(t, bin, dir, "archive-url="+url)
 	var instants []string
@@ -135,24 +135,25 @@ func TestRefusals(t *testing.T) {
 		want(t, p.Addr, "OK", "SET", fmt.Sprint(i), "v")
 	}
 	shutDown(p)
-	evald(t, bin, "3 keys", "restore", "--from", url, "--dir", t.TempDir()) // the shutdown has archived the last one
-	restore("evald: .*outside the restorable range.* between", "--until", "2001-01-01T00:00:00Z")
-	restore("evald: .*outside the restorable range", "--until", "2201-01-01T00:00:00+02:00")
-	restore("evald: .*RFC 3339", "--until", "yesterday")
-	restore("evald: .*no history", "--history", "x")
-	evald(t, bin, "evald: .*--until is for an archive", "restore", "--from", dir, "--dir", to, "--until", instants[0])
+	proctest.Tool(t, bin, "3 keys", "restore", "--from", url, "--dir", t.TempDir()) // the shutdown has archived the last one
+	restore("!evald: .*outside the restorable range.* between", "--until", "2001-01-01T00:00:00Z")
+	restore("!evald: .*outside the restorable range", "--until", "2201-01-01T00:00:00+02:00")
+	restore("!evald: .*RFC 3339", "--until", "yesterday")
+	restore("!evald: .*no history", "--history", "x")
+	proctest.Tool(t, bin, "!evald: .*--until is for an archive", "restore", "--from", dir, "--dir", to, "--until", instants[0])
 
 	segments, _ := filepath.Glob(root + "/data/*/commits/*")
 	middle := segments[len(segments)-2]
 	data, _ := os.ReadFile(middle)
 	data[len(data)-10] ^= 1
 	os.WriteFile(middle, data, 0o600)
-	out := evald(t, bin, "evald: .*corrupt archive.*"+filepath.Base(middle)+".*checksum.*use --until", "restore", "--from", url, "--dir", to)
+	out := proctest.Tool(t, bin, "!evald: .*corrupt archive.*"+filepath.Base(middle)+".*checksum.*use --until",
+		"restore", "--from", url, "--dir", to)
 	intact := regexp.MustCompile(`--until (\S+)`).FindStringSubmatch(out)[1]
-	evald(t, bin, " 1 keys", "restore", "--from", url, "--dir", t.TempDir(), "--until", intact)
-	evald(t, bin, " 1 keys", "restore", "--from", root, "--dir", t.TempDir(), "--until", intact) // a plain path
+	proctest.Tool(t, bin, " 1 keys", "restore", "--from", url, "--dir", t.TempDir(), "--until", intact)
+	proctest.Tool(t, bin, " 1 keys", "restore", "--from", root, "--dir", t.TempDir(), "--until", intact) // a plain path
 	os.Remove(middle)
-	restore("evald: .*gap in the archive.*use --until")
+	restore("!evald: .*gap in the archive.*use --until")
 	restore("gap", "--list")
 	if left, _ := os.ReadDir(to); len(left) > 0 {
 		t.Errorf("a refused restore has left %v", left)
@@ -169,12 +170,12 @@ func TestFlushBeforeACrashIsListedOnce(t *testing.T) {
 	want(t, p.Addr, "OK", "FLUSHALL")
 	p.Kill()
 	archived(t, serve(t, bin, dir, "archive-url="+url).Addr)
-	list := evald(t, bin, "FLUSHALL", "restore", "--from", url, "--list")
+	list := proctest.Tool(t, bin, "FLUSHALL", "restore", "--from", url, "--list")
 	flushes := regexp.MustCompile(`(\S+) +"FLUSHALL`).FindAllStringSubmatch(list, -1)
 	if len(flushes) != 1 {
 		t.Fatal(list)
 	}
-	evald(t, bin, " 1 keys", "restore", "--from", url, "--until", flushes[0][1], "--dir", t.TempDir())
+	proctest.Tool(t, bin, " 1 keys", "restore", "--from", url, "--until", flushes[0][1], "--dir", t.TempDir())
 }
 
 func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
@@ -187,7 +188,7 @@ func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
 	shutDown(p)
 	parts, _ := filepath.Glob(root + "/data/*/parts/*")
 	os.Remove(parts[len(parts)-1])
-	evald(t, bin, "(?s)using another checkpoint.*is missing.* 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "(?s)using another checkpoint.*is missing.* 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
 }
 
 // TestRestoreRepeatsTruncatedResponses serves an archive as a bucket that cuts off its first four responses for each object.
@@ -219,7 +220,7 @@ func TestRestoreRepeatsTruncatedResponses(t *testing.T) {
 		w.Write(data)
 	}))
 	defer s3.Close()
-	evald(t, build(t), "(?s)warning: retrying.* 1 keys.*restored the state",
+	proctest.Tool(t, build(t), "(?s)warning: retrying.* 1 keys.*restored the state",
 		"restore", "--from", "s3://backups/p", "--config", writeConfig(t, s3Settings(s3.URL, "p")), "--dir", t.TempDir())
 }
 
@@ -228,10 +229,10 @@ func TestFormat1(t *testing.T) {
 	t.Parallel()
 	bin, dir := build(t), t.TempDir()
 	root, _ := filepath.Abs("testdata/format-1")
-	evald(t, bin, " 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
-	list := evald(t, bin, "FLUSHALL", "restore", "--from", "file://"+root, "--list")
+	proctest.Tool(t, bin, " 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
+	list := proctest.Tool(t, bin, "FLUSHALL", "restore", "--from", "file://"+root, "--list")
 	until := regexp.MustCompile(`(\S+) +"FLUSHALL"`).FindStringSubmatch(list)[1]
-	evald(t, bin, " 2 keys", "restore", "--from", "file://"+root, "--until", until, "--dir", dir)
+	proctest.Tool(t, bin, " 2 keys", "restore", "--from", "file://"+root, "--until", until, "--dir", dir)
 	p := serve(t, bin, dir)
 	want(t, p.Addr, "^hello$", "GET", "greeting")
 	want(t, p.Addr, "^600$", "HGET", "big", "600")

@@ -91,7 +91,8 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	file := writeConfig(t, settings)
 	restore := func(pattern string, args ...string) {
 		t.Helper()
-		evald(t, bin, pattern, append([]string{"restore", "--from", "s3://backups/a/b", "--config", file, "--dir", t.TempDir()}, args...)...)
+		proctest.Tool(t, bin, pattern,
+			append([]string{"restore", "--from", "s3://backups/a/b", "--config", file, "--dir", t.TempDir()}, args...)...)
 	}
 	archived(t, p.Addr)
 
@@ -132,8 +133,8 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	restore("11 keys")
 	restore(" 1 keys", "--until", first)
 	// Where the gap lies depends on which uploads and which checkpoint had begun during the outage.
-	const refusal = "evald: .*gap in the archive: nothing can be restored after .* and before"
-	list := evald(t, bin, "gap", "restore", "--from", "s3://backups/a/b", "--config", file, "--list")
+	const refusal = "!evald: .*gap in the archive: nothing can be restored after .* and before"
+	list := proctest.Tool(t, bin, "gap", "restore", "--from", "s3://backups/a/b", "--config", file, "--list")
 	end, _ := time.Parse(time.RFC3339, regexp.MustCompile(`to (\S+)\n  gap`).FindStringSubmatch(list)[1])
 	restore(refusal, "--until", host.FormatTime(end.UnixMicro()+1))
 	if inGap(list, meanwhile) {
@@ -142,7 +143,7 @@ func TestS3ThroughAnOutage(t *testing.T) {
 		restore(" 8 keys", "--until", meanwhile)
 	}
 	file = writeConfig(t, append(settings, "archive-s3-secret-key=wrong"))
-	restore("evald: .*signature")
+	restore("!evald: .*signature")
 
 	pruned := serve(t, bin, t.TempDir(), append(s3Settings(front.URL, "pruned"), "archive-checkpoint-interval=1", "archive-retention=1")...)
 	defer pruned.Kill()

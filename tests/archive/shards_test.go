@@ -60,7 +60,7 @@ func TestEachShardToItsNewestInstant(t *testing.T) {
 	}
 	whole()
 	archived(t, b)
-	evald(t, bin, "", "cluster", "rebalance", "--addr", a)
+	proctest.Tool(t, bin, "", "cluster", "rebalance", "--addr", a)
 	want(t, a, "OK", "SET", "a", "early")
 	want(t, a, "OK", "SET", "b", "early")
 	late, other := "a", "b"
@@ -83,12 +83,12 @@ func TestEachShardToItsNewestInstant(t *testing.T) {
 	}
 	for value, args := range map[string][]string{"late": nil, "early": {"--until", common}} {
 		dir := t.TempDir()
-		evald(t, bin, "restored the state at .*--shards 2", append([]string{"restore", "--from", url, "--dir", dir}, args...)...)
+		proctest.Tool(t, bin, "restored the state at .*--shards 2", append([]string{"restore", "--from", url, "--dir", dir}, args...)...)
 		addr, stop := openShards(t, bin, dir, 2)
 		holds(addr, value)
 		stop()
 	}
-	evald(t, bin, "(?s)shard 0 is restorable to.*shard 1 is restorable to.*from "+url+"/shard-1; may be missing.*dry run",
+	proctest.Tool(t, bin, "(?s)shard 0 is restorable to.*shard 1 is restorable to.*from "+url+"/shard-1; may be missing.*dry run",
 		"restore", "--from", url, "--dir", t.TempDir(), "--until", "latest", "--dry-run")
 
 	// Shard 1 alone, beside shard 0.
@@ -96,9 +96,9 @@ func TestEachShardToItsNewestInstant(t *testing.T) {
 	serverTime(t, a)
 	next := proctest.NewShards(t, bin, 1, 1, flags...)
 	args := []string{"restore", "--from", url, "--addr", a, "--dir", next.Dir(0)}
-	evald(t, bin, "running ones keep their later writes", append(args, "--until", common, "--dry-run")...)
-	evald(t, bin, "evald: .*not confirmed", args...)
-	evald(t, bin, "(?s)shard 0: runs at.*--shards 1 --join", append(args, "--yes")...)
+	proctest.Tool(t, bin, "running ones keep their later writes", append(args, "--until", common, "--dry-run")...)
+	proctest.Tool(t, bin, "!evald: .*not confirmed", args...)
+	proctest.Tool(t, bin, "(?s)shard 0: runs at.*--shards 1 --join", append(args, "--yes")...)
 	next.Start(t, 0)
 	whole()
 	holds(next.Addrs[0], "late")
@@ -119,10 +119,10 @@ func TestShardsJoinAndLeave(t *testing.T) {
 	s.Start(t, 0)
 	s.AwaitWhole(t)
 	archived(t, s.Addr(1, 0))
-	evald(t, bin, "", "cluster", "rebalance", "--addr", first)
+	proctest.Tool(t, bin, "", "cluster", "rebalance", "--addr", first)
 	want(t, first, "shop", "FUNCTION", "LOAD", library)
 	divided := archived(t, s.Addr(1, 0))
-	evald(t, bin, "", "cluster", "rebalance", "--addr", first, "--drain", "1")
+	proctest.Tool(t, bin, "", "cluster", "rebalance", "--addr", first, "--drain", "1")
 	archived(t, s.Addr(1, 0))
 	want(t, first, "OK", "CLUSTER", "FORGETSHARD", "1")
 	archived(t, first)
@@ -131,7 +131,7 @@ func TestShardsJoinAndLeave(t *testing.T) {
 
 	restore := func(until, pattern string) string {
 		dir := t.TempDir()
-		evald(t, bin, pattern, "restore", "--from", url, "--until", until, "--dir", dir)
+		proctest.Tool(t, bin, pattern, "restore", "--from", url, "--until", until, "--dir", dir)
 		return dir
 	}
 	check := func(addr string, stop func()) {
@@ -148,23 +148,23 @@ func TestShardsJoinAndLeave(t *testing.T) {
 
 	dir, target := restore(divided, "--shards 2"), proctest.StartShards(t, bin, 2, 1).Addrs[0]
 	want(t, target, "OK", "SET", "k1", "new")
-	evald(t, bin, "^10 keys.* 1 existing", "import", dir, "--to", target, "--missing", "--match", "k1*")
+	proctest.Tool(t, bin, "^10 keys.* 1 existing", "import", dir, "--to", target, "--missing", "--match", "k1*")
 
 	// The restored cluster archives a history of its own.
 	addr, stop := openShards(t, bin, dir, 2, "--set", "archive-url="+url)
 	want(t, addr, "^1$", "FCALL", "order", "1", "a")
 	archived(t, addr)
 	stop()
-	list := evald(t, bin, "", "restore", "--from", url, "--list")
+	list := proctest.Tool(t, bin, "", "restore", "--from", url, "--list")
 	if len(regexp.MustCompile(`2 shards\n  restorable`).FindAllString(list, -1)) != 2 || strings.Contains(list, "gap") {
 		t.Error(list)
 	}
-	evald(t, bin, "--shards 2", "restore", "--from", url, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "--shards 2", "restore", "--from", url, "--dir", t.TempDir())
 
 	streams, _ := filepath.Glob(root + "/streams/*-shard1-*")
 	for _, name := range streams {
 		os.Remove(name)
 	}
-	restore(divided, "evald: .*no archived shard owns the slots")
-	evald(t, bin, "evald: .*shard 1 has archived nothing", "restore", "--from", url, "--dir", t.TempDir())
+	restore(divided, "!evald: .*no archived shard owns the slots")
+	proctest.Tool(t, bin, "!evald: .*shard 1 has archived nothing", "restore", "--from", url, "--dir", t.TempDir())
 }

@@ -25,7 +25,8 @@ func TestFollowerServesClients(t *testing.T) {
 	leader.Do("RPUSH gone 1")
 	leader.Do("XADD stream 1-1 f v")
 	leader.Do("SCRIPT LOAD", "return redis.call('get', KEYS[1])")
-	leader.Do("FUNCTION LOAD", "#!lua name=lib\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
+	leader.Do("FUNCTION LOAD",
+		"#!lua name=lib\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
 	leader.Do("ACL SETUSER ann on >secret ~* +@all")
 
 	ann, events, tracks, blocked := newReader(t, follower), newReader(t, follower), newReader(t, follower), newReader(t, follower)

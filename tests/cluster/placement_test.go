@@ -29,10 +29,7 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 	c.Want(t, 2, "OK", "CONFIG", "SET", "replica-priority", "5")
 	proctest.Await(t, "the new priority applies", placed(2))
 
-	if out, _ := proctest.Command(bin, "cluster", "failover", "--addr", c.Addrs[2], c.Addrs[replica]).CombinedOutput(); !strings.Contains(
-		string(out), "has no vote") {
-		t.Errorf("failover to the replica: %s", out)
-	}
+	proctest.Tool(t, bin, "!has no vote", "cluster", "failover", "--addr", c.Addrs[2], c.Addrs[replica])
 
 	c.Nodes[replica].Kill()
 	if err := os.RemoveAll(c.Dir(replica)); err != nil {
@@ -56,9 +53,7 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 		node.Kill()
 	}
 	restored := t.TempDir() + "/restored"
-	if out, err := proctest.Command(bin, "cluster", "recover", "--from", c.Dir(replica), "--dir", restored).CombinedOutput(); err != nil {
-		t.Fatalf("recover from the replica: %v: %s", err, out)
-	}
+	proctest.Tool(t, bin, "", "cluster", "recover", "--from", c.Dir(replica), "--dir", restored)
 }
 
 // While one node loads its data, no other may stop.

@@ -109,9 +109,7 @@ func TestNodeIsNotReadyBeforeItsSnapshot(t *testing.T) {
 	c.Start(t, 1)
 	proctest.Await(t, "the port", func() bool { _, err := c.Do(1, "INFO"); return err == nil })
 	r = c.Dial(t, 1)
-	if out, err := exec.Command(bin, "cluster", "add", "--addr", c.Addrs[0], c.Addrs[1]).CombinedOutput(); err != nil {
-		t.Fatalf("cluster add: %v: %s", err, out)
-	}
+	proctest.Tool(t, bin, "", "cluster", "add", "--addr", c.Addrs[0], c.Addrs[1])
 	awaitPong(r)
 	r.Want("OK", "SET k v")
 }

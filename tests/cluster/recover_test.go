@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -19,12 +18,6 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 		t.Helper()
 		c.Want(t, c.Leader(t), want, args...)
 	}
-	evald := func(ok bool, want string, args ...string) {
-		t.Helper()
-		if out, err := exec.Command(bin, args...).CombinedOutput(); (err == nil) != ok || !strings.Contains(string(out), want) {
-			t.Fatalf("evald %q: %v, want %q in:\n%s", args, err, want, out)
-		}
-	}
 	do("3000001", "SETRANGE", "spans entries", "3000000", "x")
 	do("lib", "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
 	for i := range 299 {
@@ -32,40 +25,40 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	}
 	c.AwaitWhole(t)
 	leader := c.Leader(t)
-	evald(true, "", "cluster", "failover", "--addr", c.Addrs[0], c.Addrs[leader])
+	proctest.Tool(t, bin, "", "cluster", "failover", "--addr", c.Addrs[0], c.Addrs[leader])
 	if c.Leader(t) != leader {
 		t.Fatal("a failover to the leader has moved leadership away")
 	}
-	evald(false, "no such node", "cluster", "failover", "--addr", c.Addrs[0], proctest.Start(t, bin))
+	proctest.Tool(t, bin, "!no such node", "cluster", "failover", "--addr", c.Addrs[0], proctest.Start(t, bin))
 	survivor := (leader + 1) % 3
-	evald(false, "in use", "cluster", "recover", "--from", c.Dir(survivor), "--dir", t.TempDir())
+	proctest.Tool(t, bin, "!in use", "cluster", "recover", "--from", c.Dir(survivor), "--dir", t.TempDir())
 	for _, p := range c.Nodes {
 		p.Kill()
 	}
 
-	evald(false, "not confirmed", "restore", "--from", c.Dir(survivor), "--dir", t.TempDir())
-	evald(true, "recovered 300 keys", "cluster", "recover", "--from", c.Dir(leader), "--dir", t.TempDir())
+	proctest.Tool(t, bin, "!not confirmed", "restore", "--from", c.Dir(survivor), "--dir", t.TempDir())
+	proctest.Tool(t, bin, "recovered 300 keys", "cluster", "recover", "--from", c.Dir(leader), "--dir", t.TempDir())
 
 	// A node's store without its log never passes for the whole data.
 	bare := t.TempDir()
 	if err := os.Rename(filepath.Join(c.Dir(leader), "store"), filepath.Join(bare, "store")); err != nil {
 		t.Fatal(err)
 	}
-	evald(false, "Raft log", "check", bare)
-	evald(false, "--skip-log", "restore", "--from", bare, "--dir", t.TempDir())
-	evald(false, "evald cluster recover", "serve", "--cluster", strings.Join(c.Addrs, ","), "--addr", c.Addrs[0], "--dir", bare)
-	evald(false, "--skip-log", "cluster", "recover", "--from", bare, "--dir", t.TempDir())
-	evald(true, "(0 entries replayed", "cluster", "recover", "--skip-log", "--from", bare, "--dir", t.TempDir())
-	evald(false, "still belongs to a cluster node", "cluster", "recover", "--from", c.Dir(survivor), "--dir", c.Dir(leader))
+	proctest.Tool(t, bin, "!Raft log", "check", bare)
+	proctest.Tool(t, bin, "!--skip-log", "restore", "--from", bare, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "!evald cluster recover", "serve", "--cluster", strings.Join(c.Addrs, ","), "--addr", c.Addrs[0], "--dir", bare)
+	proctest.Tool(t, bin, "!--skip-log", "cluster", "recover", "--from", bare, "--dir", t.TempDir())
+	proctest.Tool(t, bin, `\(0 entries replayed`, "cluster", "recover", "--skip-log", "--from", bare, "--dir", t.TempDir())
+	proctest.Tool(t, bin, "!still belongs to a cluster node", "cluster", "recover", "--from", c.Dir(survivor), "--dir", c.Dir(leader))
 
 	for i := range c.Nodes {
 		if err := os.Rename(c.Dir(i), c.Dir(i)+".old"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	evald(true, "may be missing: writes acknowledged after 2", "cluster", "recover", "--from", c.Dir(survivor)+".old",
+	proctest.Tool(t, bin, "may be missing: writes acknowledged after 2", "cluster", "recover", "--from", c.Dir(survivor)+".old",
 		"--dir", c.Dir(survivor))
-	evald(true, "intact", "check", c.Dir(survivor)+".old")
+	proctest.Tool(t, bin, "intact", "check", c.Dir(survivor)+".old")
 	for i := range c.Nodes {
 		c.Start(t, i)
 	}

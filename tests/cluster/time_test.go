@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
@@ -98,10 +97,7 @@ func TestClusterThatIsBehind(t *testing.T) {
 	if log := c.Nodes[leader].Log(); !strings.Contains(log, "Server time is behind") {
 		t.Errorf("the log does not mention the offset:\n%s", log)
 	}
-	out, err := exec.Command(bin, "cluster", "status", "--addr", c.Addrs[leader]).CombinedOutput()
-	if !strings.Contains(string(out), "server time is 59m") {
-		t.Errorf("cluster status shows no offset: %v\n%s", err, out)
-	}
+	proctest.Tool(t, bin, "server time is 59m", "cluster", "status", "--addr", c.Addrs[leader])
 }
 
 // The server only reads while its time gets ahead of the wall clock that it will have after kill -9.

@@ -243,13 +243,9 @@ func testSearchCopies(c conn, p *proctest.Process, bin string) {
 		{"export", "--addr", p.Addr, "--rdb", dir + "/out.rdb"}, {"import", "--addr", target.Addr, aof}, {"import", "--addr", target.Addr, rdb},
 		{"migrate", "--from", p.Addr, "--to", target.Addr, "--check"}, {"import", "--addr", target.Addr, "--from", p.Addr},
 	} {
-		if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil || !strings.Contains(string(out), "create them again") {
-			c.TB.Errorf("%v: %v: %s", args, err, out)
-		}
+		proctest.Tool(c.TB, bin, "create them again", args...)
 	}
-	if out, err := proctest.Command(bin, "backup", "--addr", p.Addr, "--to", dir+"/backup").CombinedOutput(); err != nil {
-		c.TB.Fatalf("%v: %s", err, out)
-	}
+	proctest.Tool(c.TB, bin, "", "backup", "--addr", p.Addr, "--to", dir+"/backup")
 	c, p = serve(c.TB, bin, "--dir", dir+"/backup")
 	c.Want("1", "DEL k:1")
 	p.Kill()

@@ -3,7 +3,6 @@ package live
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -46,10 +45,7 @@ func TestLiveGuide(t *testing.T) {
 	}
 	for args, want := range map[string]string{"test": "1 passed", "check": "no problems", "generate go": "WatchStockLevel(",
 		"generate ts": "watchStockLevel(", "generate python": "watch_stock_level("} {
-		out, err := exec.Command(bin, append(strings.Fields(args), dir)...).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), want) {
-			t.Errorf("evald %s: %v: %.500s", args, err, out)
-		}
+		proctest.Tool(t, bin, regexp.QuoteMeta(want), append(strings.Fields(args), dir)...)
 	}
 }
 

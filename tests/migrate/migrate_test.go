@@ -271,13 +271,15 @@ func TestOptions(t *testing.T) {
 	if got := evald.Do("GET a").Text; got != "mine" {
 		t.Errorf("overwritten without being asked: %q", got)
 	}
-	if out := succeed(t, bin, "import", "--replace", dump, "--to", evald.Addr); !strings.HasPrefix(out, "2 keys and 1 function libraries written") {
+	out := succeed(t, bin, "import", "--replace", dump, "--to", evald.Addr)
+	if !strings.HasPrefix(out, "2 keys and 1 function libraries written") {
 		t.Error(out)
 	}
 	if got := evald.Do("GET a").Text; got != "3" {
 		t.Errorf("not overwritten: %q", got)
 	}
-	if out := succeed(t, bin, "import", dump, "--db", "0", "--replace", "--to", evald.Addr); !strings.HasPrefix(out, "1 keys and 0 function libraries") {
+	out = succeed(t, bin, "import", dump, "--db", "0", "--replace", "--to", evald.Addr)
+	if !strings.HasPrefix(out, "1 keys and 0 function libraries") {
 		t.Error(out)
 	}
 

@@ -273,9 +273,9 @@ func TestFilesWithALibrarysType(t *testing.T) {
 	bin, dir, from, to := proctest.Build(t), t.TempDir(), serve(t), serve(t)
 	from.Want("lab", "FUNCTION LOAD", lab)
 	from.Want("nil", "LAB k 'v.n = 5'")
-	tool(t, bin, "export", "--addr", from.Addr, "--rdb", dir+"/dump.rdb")
+	proctest.Tool(t, bin, "", "export", "--addr", from.Addr, "--rdb", dir+"/dump.rdb")
 	to.Want("lab", "FUNCTION LOAD", lab)
-	tool(t, bin, "import", "--replace", "--to", to.Addr, dir+"/dump.rdb")
+	proctest.Tool(t, bin, "", "import", "--replace", "--to", to.Addr, dir+"/dump.rdb")
 	to.play("KEYS * => [k]\nLAB k 'return v.n' => 5")
 	dial(t, redistest.StartServer(t, bin, "--dir", dir)).Want("5", "LAB k 'return v.n'")
 }
@@ -285,19 +285,10 @@ func TestExportOfATypeThatRedisLacks(t *testing.T) {
 	c.Want("ring", "FUNCTION LOAD", blocks(t, "modules.md")[0])
 	c.play("RING.CREATE r SIZE 2 => OK\nBF.ADD f a => 1")
 	args := []string{"export", "--for", "redis", "--addr", c.Addr, "--rdb", t.TempDir() + "/dump.rdb"}
-	if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), `"r"`) {
-		t.Errorf("%v: %s", err, out)
-	}
+	proctest.Tool(t, bin, `!"r"`, args...)
 	out, err := proctest.Command(bin, append(args, "--skip-unsupported")...).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "left out 1 key ") || !strings.Contains(string(out), ": 1 keys") {
 		t.Errorf("%v: %s", err, out)
-	}
-}
-
-func tool(t *testing.T, bin string, args ...string) {
-	t.Helper()
-	if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, out)
 	}
 }
 

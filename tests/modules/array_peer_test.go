@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -125,15 +124,13 @@ func arrayFiles(t *testing.T, theirs, ours conn, dir string) {
 	theirs.Want("OK", "SAVE")
 	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
 		ours.Try("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.Addr, source)
+		proctest.Tool(t, bin, "", "import", "--to", ours.Addr, source)
 		ours.sameArray(theirs, "a")
 	}
 	export := []string{"export", "--addr", ours.Addr, "--rdb", back + "/dump.rdb", "--for"}
 	for _, args := range [][]string{append(export, "valkey"), {"import", "--to", redistest.Valkey91.Start(t), dir + "/dump.rdb"}} {
-		if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "an array") {
-			t.Errorf("%s for a server without arrays: %v: %s", args[0], err, out)
-		}
+		proctest.Tool(t, bin, "!an array", args...)
 	}
-	tool(t, bin, append(export, "redis")...)
+	proctest.Tool(t, bin, "", append(export, "redis")...)
 	dial(t, redistest.Redis88.Start(t, "--dir", back)).sameArray(theirs, "a")
 }

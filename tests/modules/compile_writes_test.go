@@ -98,7 +98,8 @@ func testCompiledWrites(t *testing.T, rng *rand.Rand) {
 		line := fmt.Sprintf("W.RUN%d %s %d %d", rng.IntN(commands), keys[1+rng.IntN(4)], rng.IntN(20000), fail)
 		c.Send(line)
 		other.Want("nil", "W.BUMP other")
-		if got, want := proctest.Text(c.Receive()), model.Try(line); got != want || strings.Contains(got, "ERR") && !strings.Contains(got, "UNDONE") {
+		got, want := proctest.Text(c.Receive()), model.Try(line)
+		if got != want || strings.Contains(got, "ERR") && !strings.Contains(got, "UNDONE") {
 			t.Fatalf("%s = %s, want %s without an error", line, got, want)
 		}
 		agrees(c, "after "+line)

@@ -86,10 +86,10 @@ func TestRedisBloomFiles(t *testing.T) {
 		SAVE => OK`)
 	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
 		ours.Try("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.Addr, source)
+		proctest.Tool(t, bin, "", "import", "--to", ours.Addr, source)
 		ours.agrees(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
+	proctest.Tool(t, bin, "", "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisBloom(t, "--dir", back).agrees(theirs)
-	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve(t).Addr)
+	proctest.Tool(t, bin, "", "migrate", "--from", theirs.Addr, "--to", serve(t).Addr)
 }

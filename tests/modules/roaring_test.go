@@ -256,7 +256,10 @@ func TestRoaringCorruptPayloads(t *testing.T) {
 			v.Module.Fields[0].String = bad
 			if got := c.Try("RESTORE copy 0", string(new(rdb.Writer).Module(*v.Module)), "REPLACE"); got != "OK" {
 				refused++
-			} else if n := len(strings.Fields(strings.Trim(c.Try(prefix+"GETINTARRAY copy"), "[]"))); c.Try(prefix+"BITCOUNT copy") != fmt.Sprint(n) {
+				continue
+			}
+			members := strings.Fields(strings.Trim(c.Try(prefix+"GETINTARRAY copy"), "[]"))
+			if c.Try(prefix+"BITCOUNT copy") != fmt.Sprint(len(members)) {
 				t.Fatalf("%x gives an inconsistent bitmap", bad)
 			}
 		}
@@ -318,7 +321,7 @@ func TestRoaringMigration(t *testing.T) {
 	replicateBitmaps(t, theirs, ours)
 	theirs.play("R.SETFULL full => OK\nR.SETINTARRAY few 1 70000 => OK\nR.SETBIT empty 1 1 => 0\nR.CLEAR empty => 1")
 	target := serve(t)
-	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", target.Addr)
+	proctest.Tool(t, bin, "", "migrate", "--from", theirs.Addr, "--to", target.Addr)
 	target.play("R.BITCOUNT full => 4294967296\nR.GETINTARRAY few => [1 70000]\nTYPE empty => reroaring")
 }
 

@@ -372,5 +372,5 @@ func TestExportWithEveryKindOfLibrary(t *testing.T) {
 		redis.register_command{name = 'bf.card', callback = function() end}`)
 	c.Want("tdigest", "FUNCTION LOAD", modules.Source("tdigest"))
 	c.play("LAB k 'v.n = 5' => nil\nTDIGEST.CREATE t => OK\nJSON.SET j $ [] => OK\nBF.ADD b x => 1")
-	tool(t, proctest.Build(t), "export", "--addr", c.Addr, "--rdb", t.TempDir()+"/dump.rdb")
+	proctest.Tool(t, proctest.Build(t), "", "export", "--addr", c.Addr, "--rdb", t.TempDir()+"/dump.rdb")
 }

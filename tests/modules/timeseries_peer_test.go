@@ -118,10 +118,10 @@ func TestRedisTimeSeriesFiles(t *testing.T) {
 	theirs.Want("OK", "SAVE")
 	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
 		ours.Try("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.Addr, source)
+		proctest.Tool(t, bin, "", "import", "--to", ours.Addr, source)
 		ours.sameSeries(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
+	proctest.Tool(t, bin, "", "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
-	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve74(t).Addr)
+	proctest.Tool(t, bin, "", "migrate", "--from", theirs.Addr, "--to", serve74(t).Addr)
 }

@@ -156,8 +156,8 @@ func TestVectorSetsAgainstRedis(t *testing.T) {
 	}
 	theirs.Want("OK", "SAVE")
 	ours.Try("FLUSHALL")
-	tool(t, bin, "import", "--to", ours.Addr, dir+"/dump.rdb")
-	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
+	proctest.Tool(t, bin, "", "import", "--to", ours.Addr, dir+"/dump.rdb")
+	proctest.Tool(t, bin, "", "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	g.compare(dial(t, redistest.Redis88.Start(t, "--dir", back)), theirs, 300, true)
 
 	ours.addVectors(0, 3000, 16)

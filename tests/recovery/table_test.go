@@ -108,23 +108,17 @@ func (d drill) must(err error) {
 
 // try runs evald with input on its standard input. A pattern that starts with ! expects a failure.
 func (d drill) try(input, pattern string, args ...string) error {
-	pattern, fails := strings.CutPrefix(pattern, "!")
 	if d.withRestore && args[0] == "cluster" && args[1] == "recover" {
 		args = append([]string{"restore"}, args[2:]...)
 		if !slices.Contains(args, "--dir") {
 			args = append(args, "--drop-lost-shards")
 		}
 	}
-	cmd := proctest.Command(d.bin, args...)
-	cmd.Stdin = strings.NewReader(input)
-	out, err := cmd.CombinedOutput()
-	if fails != (err != nil) || !regexp.MustCompile("(?s)"+pattern).Match(out) {
-		return fmt.Errorf("evald %s: %v, want %s in\n%s", strings.Join(args, " "), err, pattern, out)
-	}
-	if slices.Contains(args, "recover") || args[0] == "restore" {
+	out, err := proctest.TryTool(d.bin, input, proctest.AcrossLines(pattern), args...)
+	if err == nil && (slices.Contains(args, "recover") || args[0] == "restore") {
 		d.Logf("evald %s\n%s", strings.Join(args, " "), out)
 	}
-	return nil
+	return err
 }
 
 func (d drill) evald(pattern string, args ...string) {

@@ -3,75 +3,44 @@
 package rollback
 
 import (
-	"bufio"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/tests/diff"
 )
 
-// wire is one client connection.
-type wire struct {
-	t    testing.TB
-	conn net.Conn
-	r    *bufio.Reader
-	last [][]string // sent
-}
-
-func dial(t testing.TB, s *server.Server) *wire {
-	c := s.Dial()
-	t.Cleanup(func() { c.Close() })
-	return &wire{t: t, conn: c, r: bufio.NewReaderSize(c, 1<<16)}
-}
+// wire sends commands as lists of words, and returns errors as replies.
+type wire struct{ *proctest.Conn }
 
 const patience = 30 * time.Second
 
-func (w *wire) send(commands ...[]string) {
-	w.t.Helper()
-	w.last = commands
-	var out []byte
-	for _, args := range commands {
-		out = respclient.AppendCommand(out, args...)
-	}
-	w.conn.SetWriteDeadline(time.Now().Add(patience))
-	if _, err := w.conn.Write(out); err != nil {
-		w.t.Fatal("send: ", err)
-	}
-}
-
-func (w *wire) read() reply.Value {
-	w.t.Helper()
-	w.conn.SetReadDeadline(time.Now().Add(patience))
-	v, err := reply.Read(w.r)
-	if err != nil {
-		w.t.Fatalf("after %.2000q: read: %v", w.last, err)
-	}
-	return v
+func dial(t testing.TB, s *server.Server) *wire {
+	c := proctest.NewConn(t, "the embedded server", s.Dial())
+	c.Timeout = patience
+	return &wire{c}
 }
 
 func (w *wire) do(args ...string) reply.Value {
-	w.t.Helper()
-	w.send(args)
-	return w.read()
+	w.TB.Helper()
+	return w.all(args)[0]
 }
 
 // all sends commands at once and returns their replies.
 func (w *wire) all(commands ...[]string) (list []reply.Value) {
-	w.t.Helper()
-	w.send(commands...)
+	w.TB.Helper()
+	w.SendAll(commands...)
 	for range commands {
-		list = append(list, w.read())
+		list = append(list, w.Receive())
 	}
 	return list
 }
@@ -173,7 +142,8 @@ func (w *world) open() {
 // block makes every client wait that does not.
 func (w *world) block() {
 	for ; w.waiting < len(w.blocked); w.waiting++ {
-		w.blocked[w.waiting].send([][]string{{"BLPOP", "waited:list", "l1x", "0"}, {"BZPOPMIN", "waited:zset", "0"}, {"XREAD", "BLOCK", "0", "STREAMS", "waited:stream", "$"},
+		w.blocked[w.waiting].SendAll([][]string{{"BLPOP", "waited:list", "l1x", "0"}, {"BZPOPMIN", "waited:zset", "0"},
+			{"XREAD", "BLOCK", "0", "STREAMS", "waited:stream", "$"},
 			{"BLMOVE", "waited:list", "waited:other", "LEFT", "LEFT", "0"}}[w.waiting])
 	}
 	w.untilWaiting(w.waiting)
@@ -205,7 +175,7 @@ func (w *world) heard() (list []string) {
 		w.t.Fatalf("PUBLISH: %s", v)
 	}
 	for {
-		v := w.ear.read()
+		v := w.ear.Receive()
 		if n := len(v.Elems); n > 0 && v.Elems[n-1].Text == sentinel {
 			return list
 		}
@@ -215,7 +185,7 @@ func (w *world) heard() (list []string) {
 
 // run makes an attempt and returns its replies.
 func (w *world) run(a attempt) []reply.Value {
-	w.caller.send(a.commands...)
+	w.caller.SendAll(a.commands...)
 	if a.kill != "" {
 		for words := strings.Fields(a.kill); ; {
 			v := w.killer.do(words...)
@@ -230,7 +200,7 @@ func (w *world) run(a attempt) []reply.Value {
 	}
 	list := make([]reply.Value, len(a.commands))
 	for i := range list {
-		list[i] = w.caller.read()
+		list[i] = w.caller.Receive()
 	}
 	return list
 }
@@ -313,7 +283,7 @@ func (w *world) settle(a attempt, replies []reply.Value, fault func(format strin
 	w.watcher.do("UNWATCH")
 	w.heard()
 	for _, b := range w.blocked {
-		b.conn.Close()
+		b.Close()
 	}
 	w.untilWaiting(0) // or one that the server still counts would be taken for one of the next
 	// What the attempt has kept in another database, a SWAPDB between later ones would serve to the waiting clients.

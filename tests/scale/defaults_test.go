@@ -28,11 +28,7 @@ type target struct {
 	bin string
 }
 
-func (c target) tool(args ...string) {
-	if out, err := proctest.Command(c.bin, args...).CombinedOutput(); err != nil {
-		c.TB.Fatalf("%s: %v\n%s", args, err, out)
-	}
-}
+func (c target) tool(args ...string) { proctest.Tool(c.TB, c.bin, "", args...) }
 
 // reimport replaces the data with its own export.
 func (c target) reimport() {

@@ -27,15 +27,15 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 	})
 	defer writing.Wait()
 	admin.AwaitMatch(`^\d`, "GET a")
-	wantOutput(t, bin, true, "backup\n$", "backup", "--addr", admin.Addr, "--to", dir)
+	proctest.Tool(t, bin, "backup\n$", "backup", "--addr", admin.Addr, "--to", dir)
 	stop.Store(true)
 	admin.WantMatch("not empty", "BACKUP", dir)
-	wantOutput(t, bin, true, "(?s)shard 0.*shard 1", "check", dir)
+	proctest.Tool(t, bin, "(?s)shard 0.*shard 1", "check", dir)
 
 	for _, machines := range []int{1, 3} {
 		r := proctest.NewShards(t, bin, 2, machines)
-		wantOutput(t, bin, true, "--shards 2", "restore", "--from", dir, "--dir", r.Dir(0))
-		wantOutput(t, bin, true, "(?s)shard 0.*shard 1", "check", r.Dir(0))
+		proctest.Tool(t, bin, "--shards 2", "restore", "--from", dir, "--dir", r.Dir(0))
+		proctest.Tool(t, bin, "(?s)shard 0.*shard 1", "check", r.Dir(0))
 		for i := range machines {
 			r.Start(t, i)
 		}
@@ -52,10 +52,10 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 
 	part, to := filepath.Join(t.TempDir(), "part"), t.TempDir()
 	os.Rename(filepath.Join(dir, "shard-1"), part)
-	wantOutput(t, bin, false, "shard 1: copy", "restore", "--from", dir, "--dir", to)
-	wantOutput(t, bin, false, "only a part", "restore", "--from", part, "--dir", to)
+	proctest.Tool(t, bin, "!shard 1: copy", "restore", "--from", dir, "--dir", to)
+	proctest.Tool(t, bin, "!only a part", "restore", "--from", part, "--dir", to)
 	os.Remove(filepath.Join(dir, "backup.json"))
-	wantOutput(t, bin, false, "unfinished", "check", dir)
+	proctest.Tool(t, bin, "!unfinished", "check", dir)
 }
 
 func TestBackupPausesWritesUntilItGivesUp(t *testing.T) {
@@ -92,10 +92,10 @@ func TestCheckFindsMisplacedShards(t *testing.T) {
 		os.Rename(dir+"/other", second+"/store")
 	}
 	swap()
-	wantOutput(t, bin, false, "holds shard 0, not shard 1", "check", dir)
+	proctest.Tool(t, bin, "!holds shard 0, not shard 1", "check", dir)
 	swap()
 	os.WriteFile(second+"/shard.json", []byte("{"), 0o600)
-	wantOutput(t, bin, false, "shard.json is corrupt", "check", dir)
+	proctest.Tool(t, bin, "!shard.json is corrupt", "check", dir)
 	os.RemoveAll(second)
-	wantOutput(t, bin, false, "--reset-shard", "check", dir)
+	proctest.Tool(t, bin, "!--reset-shard", "check", dir)
 }

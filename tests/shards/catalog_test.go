@@ -25,14 +25,6 @@ func suspend(c *proctest.Conn) (resume func()) {
 	return func() { syscall.Kill(pid, syscall.SIGCONT) }
 }
 
-func wantOutput(t *testing.T, bin string, succeeds bool, pattern string, args ...string) {
-	t.Helper()
-	out, err := proctest.Command(bin, args...).CombinedOutput()
-	if succeeds != (err == nil) || !regexp.MustCompile(pattern).Match(out) {
-		t.Fatalf("%v: %v, want %s in\n%s", args, err, pattern, out)
-	}
-}
-
 func returning(n int) string {
 	return fmt.Sprintf("#!lua name=lib\nredis.register_function('f', function() return %d end)", n)
 }
@@ -65,13 +57,13 @@ func TestCatalog(t *testing.T) {
 
 	dir := t.TempDir()
 	os.WriteFile(filepath.Join(dir, "lib.lua"), []byte(returning(9)), 0o644)
-	wantOutput(t, bin, true, "lib", "deploy", "--addr", last.Addr, dir)
+	proctest.Tool(t, bin, "lib", "deploy", "--addr", last.Addr, dir)
 	all("^9", "FCALL f 0")
-	wantOutput(t, bin, true, "lib", "deploy", "--rollback", "--addr", last.Addr, dir)
+	proctest.Tool(t, bin, "lib", "deploy", "--rollback", "--addr", last.Addr, dir)
 	all("^6", "FCALL f 0")
 	all("OK", "FUNCTION DELETE lib")
 	all("not found", "FCALL f 0")
-	wantOutput(t, bin, true, "", "scripts", "load", "--functions", "--addr", middle.Addr)
+	proctest.Tool(t, bin, "", "scripts", "load", "--functions", "--addr", middle.Addr)
 	all("lock_acquire", "FUNCTION LIST")
 	all("OK", "FUNCTION FLUSH")
 	rdb := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{last.Addr}})

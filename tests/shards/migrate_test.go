@@ -16,7 +16,8 @@ import (
 func (t toolTest) redisCluster() (nodes []*proctest.Conn) {
 	for i, ranges := range []string{"0 4000 9000 9999", "4001 8999 10000 16383", ""} {
 		bus := proctest.FreePort(t)
-		n := proctest.DialWhenUp(t, redistest.Redis88.Start(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0"))
+		addr := redistest.Redis88.Start(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0")
+		n := proctest.DialWhenUp(t, addr)
 		n.WantMatch("OK", fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", i+1))
 		if ranges != "" {
 			n.WantMatch("OK", "CLUSTER ADDSLOTSRANGE "+ranges)

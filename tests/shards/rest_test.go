@@ -90,7 +90,8 @@ func (l *restLedger) book(writer int, stop *atomic.Bool) map[string][]any {
 			}
 			id := fmt.Sprintf("-%d-%d", writer, serial)
 			lists[key] = append(lists[key], "app"+id)
-			commands, want = append(commands, []string{"FCALL", "book@" + id, "1", key, id}), append(want, restReply{Result: float64(len(lists[key]))})
+			commands = append(commands, []string{"FCALL", "book@" + id, "1", key, id})
+			want = append(want, restReply{Result: float64(len(lists[key]))})
 		}
 		if got := l.deliver("app:pw", path, commands); !slices.Equal(got, want) {
 			l.t.Errorf("%s %v = %v, want %v", path, commands, got, want)

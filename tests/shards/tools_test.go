@@ -50,14 +50,12 @@ func (t *toolTest) start(shards int, args ...string) *proctest.Shards {
 // run runs evald with a line in which @ stands for --addr. A pattern that starts with ! expects a failure.
 func (t toolTest) run(pattern, line string, input ...string) string {
 	t.Helper()
-	pattern, fails := strings.CutPrefix(pattern, "!")
-	cmd := proctest.Command(t.bin, strings.Fields(strings.Replace(line, " @", " --addr "+t.addr, 1))...)
-	cmd.Stdin = strings.NewReader(strings.Join(input, "\n"))
-	out, err := cmd.CombinedOutput()
-	if fails != (err != nil) || !regexp.MustCompile("(?s)"+pattern).Match(out) {
-		t.Errorf("%s: %v, want %s in\n%.3000s", line, err, pattern, out)
+	args := strings.Fields(strings.Replace(line, " @", " --addr "+t.addr, 1))
+	out, err := proctest.TryTool(t.bin, strings.Join(input, "\n"), proctest.AcrossLines(pattern), args...)
+	if err != nil {
+		t.Error(err)
 	}
-	return string(out)
+	return out
 }
 
 func (t toolTest) must(err error) {

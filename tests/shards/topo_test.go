@@ -306,14 +306,12 @@ func (t topoTest) service() {
 	t.must(os.MkdirAll(s.Dir(0), 0o755))
 	source := proctest.Start(t, t.bin)
 	t.now(source, "SET foo adopted => OK")
-	t.must(exec.Command(t.bin, "export", "--addr", source, "--rdb", file("dump.rdb")).Run())
+	proctest.Tool(t, t.bin, "", "export", "--addr", source, "--rdb", file("dump.rdb"))
 	conf := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nunixsocket s\ndaemonize yes\npidfile pid\nlogfile out\naclfile acl\n",
 		s.Addr(0, 0)[10:], s.Dir(0))
 	t.must(os.WriteFile(file("conf"), []byte(conf), 0o600))
 	t.must(os.WriteFile(file("acl"), nil, 0o600))
-	if out, err := exec.Command(t.bin, "serve", "--shards", "2", "--config", file("conf")).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	proctest.Tool(t, t.bin, "", "serve", "--shards", "2", "--config", file("conf"))
 	pid, err := strconv.Atoi(strings.TrimSpace(read("pid")))
 	t.must(err)
 	defer proctest.Eventually(t, func() error { return map[bool]error{true: os.ErrExist}[read("pid") != ""] })
@@ -351,10 +349,7 @@ func (t topoTest) replicated() {
 	for _, p := range s.Nodes {
 		p.Kill()
 	}
-	out, err := exec.Command(t.bin, "cluster", "recover", "--dir", recovered.Dir(0), "--from", s.Dir(0)).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "all with --shards") {
-		t.Fatalf("%v: %s", err, out)
-	}
+	proctest.Tool(t, t.bin, "all with --shards", "cluster", "recover", "--dir", recovered.Dir(0), "--from", s.Dir(0))
 	for i := range 3 {
 		recovered.Start(t, i)
 	}

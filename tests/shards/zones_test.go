@@ -48,5 +48,5 @@ func TestLoadedZonesReachEveryNode(t *testing.T) {
 	s.DialLeader(t, 1).WantMatch(`^\+1000$`, "EVAL", "return redis.date.format(0, '%z', 'Asia/Tokyo')", "0")
 	s.DialShard(t, 1, 1).WantMatch("OK", "TZDATA RESET")
 	awaitDue(noonAtPlus9)
-	wantOutput(t, bin, false, "not the zoneinfo directory", "tzdata", "load", "--addr", first.Addr, t.TempDir())
+	proctest.Tool(t, bin, "!not the zoneinfo directory", "tzdata", "load", "--addr", first.Addr, t.TempDir())
 }

@@ -17,15 +17,9 @@ func TestTools(t *testing.T) {
 	const example = "../../examples/triggers"
 	bin, port, dir := proctest.Build(t), proctest.FreePort(t), t.TempDir()
 	addr := proctest.Start(t, bin, "--set", "http-port="+port, "--set", "trigger-max-runtime=10000")
-	evald := func(want string, args ...string) {
-		t.Helper()
-		if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil || !matches(string(out), "..."+want+"...") {
-			t.Errorf("%q: %v\n%s", args, err, out)
-		}
-	}
-	evald("", "check", example)
-	evald("3 passed", "test", example)
-	evald("deployed", "deploy", example, "--to", addr)
+	proctest.Tool(t, bin, "", "check", example)
+	proctest.Tool(t, bin, "3 passed", "test", example)
+	proctest.Tool(t, bin, "deployed", "deploy", example, "--to", addr)
 	l := &lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, addr)}}
 	l.play("FCALL seat_request 2 seat waiting ann => held")
 
@@ -37,12 +31,12 @@ func TestTools(t *testing.T) {
 	}
 
 	file := filepath.Join(dir, "dump.rdb")
-	evald("lacks 1 waiting job...left out library venue", "export", "--addr", addr, "--rdb", file, "--for", "redis")
+	proctest.Tool(t, bin, "(?s)lacks 1 waiting job.*left out library venue", "export", "--addr", addr, "--rdb", file, "--for", "redis")
 	must(t, os.WriteFile(filepath.Join(dir, "venue.lua"), []byte("#!lua name=venue\n"+
 		"redis.register_trigger{name = 'no', prefix = '', callback = function() error('no') end}"), 0o600))
-	evald("warning: hold_lapsed has 1 waiting job", "deploy", dir, "--to", addr)
+	proctest.Tool(t, bin, "warning: hold_lapsed has 1 waiting job", "deploy", dir, "--to", addr)
 	l.play("FLUSHALL")
-	evald("1 keys", "import", file, "--to", addr)
+	proctest.Tool(t, bin, "1 keys", "import", file, "--to", addr)
 	l.play("HGET seat customer => ann\nDEL seat => -ERR ...(trigger no)")
 }
 
