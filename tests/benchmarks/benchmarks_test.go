@@ -102,11 +102,12 @@ func lua(t *testing.T) {
 
 // queries runs in Python, like the libraries that it compares with.
 func queries(t *testing.T) {
-	args := []string{"../documents/query_cost.py"}
-	for _, program := range measure.Programs() {
-		args = append(args, measure.Find(t, program).Path)
+	programs := measure.Programs("previous")
+	if len(programs) != 2 || !measure.Find(t, programs[1]).Evald {
+		t.Fatal("the text queries are compared with one other evald: set PEERS to previous or to its path")
 	}
-	show(t, "python3", args...)
+	measure.Header("measurement | evald | numpy, hnswlib or, for text, " + programs[1] + " | ratio")
+	show(t, "python3", "../documents/query_cost.py", measure.Evald(t), measure.Find(t, programs[1]).Path)
 }
 
 func must(t testing.TB, err error) {

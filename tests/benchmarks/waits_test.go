@@ -85,7 +85,11 @@ func (s *subject) row(what string, work func()) {
 	s.Do("BLPOP", "nothing", "1")
 	stop()
 	probes.Wait()
-	measure.Row(s.Name, what, lock.Milliseconds(), read.Milliseconds(), took.Milliseconds())
+	var onFollower any = "-"
+	if s.follower != "" {
+		onFollower = read.Milliseconds()
+	}
+	measure.Row(s.Name, what, lock.Milliseconds(), onFollower, took.Milliseconds())
 }
 
 // raw sends a command on a new connection, and discards the reply without parsing it: that would compete for the CPU.

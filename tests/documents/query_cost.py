@@ -1,4 +1,4 @@
-"""Measures search at production size: query_cost.py EVALD [PREVIOUS]. ONLY=vectors or ONLY=text runs one half."""
+"""Measures search at production size: query_cost.py EVALD PREVIOUS. ONLY=vectors or ONLY=text runs one half."""
 
 import contextlib
 import multiprocessing
@@ -89,7 +89,8 @@ def alternate(inputs, *functions):
 
 
 def row(name, ours, theirs, unit):
-    print(f"| {name} | {ours:.3g} {unit} | {theirs:.3g} {unit} | {ours / theirs:.2f}x |", flush=True)
+    """Prints two costs. The ratio is above 1 if evald is better."""
+    print(f"| {name} | {ours:.3g} {unit} | {theirs:.3g} {unit} | {theirs / ours:.2f}x |", flush=True)
 
 
 def knn(index, vector, options=""):
@@ -236,4 +237,4 @@ if __name__ == "__main__":
     if os.environ.get("ONLY") != "text":
         vectors(sys.argv[1])
     if os.environ.get("ONLY") != "vectors":
-        text(sys.argv[1], sys.argv[-1])
+        text(sys.argv[1], sys.argv[2])
