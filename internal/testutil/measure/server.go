@@ -164,7 +164,6 @@ func (c Config) Start(tb testing.TB, program string) *Server {
 		return Connect(tb, p, redistest.StartServer(tb, p.Path, c.Args(tb, p)...))
 	}
 	node := proctest.StartNode(tb, p.Path, c.Args(tb, p)...)
-	node.StartTimeout = 2 * time.Minute
 	s := Connect(tb, p, node.Addr)
 	s.node = node
 	return s
