@@ -150,16 +150,16 @@ func bitcount(c *Ctx) error {
 	start, end, inBits := int64(0), int64(-1), false
 	if len(c.Args) > 2 {
 		var err error
-		if len(c.Args) == 5 {
-			if inBits, err = bitUnit(c, 4); err != nil {
-				return err
-			}
-		}
 		if start, err = c.Int(2); err != nil {
 			return err
 		}
 		if len(c.Args) > 3 {
 			if end, err = c.Int(3); err != nil {
+				return err
+			}
+		}
+		if len(c.Args) == 5 {
+			if inBits, err = bitUnit(c, 4); err != nil {
 				return err
 			}
 		}
@@ -185,13 +185,13 @@ func bitpos(c *Ctx) error {
 		return ErrSyntax
 	}
 	start, end, inBits := int64(0), int64(-1), false
-	if len(c.Args) == 6 {
-		if inBits, err = bitUnit(c, 5); err != nil {
+	if len(c.Args) > 3 {
+		if start, err = c.Int(3); err != nil {
 			return err
 		}
 	}
-	if len(c.Args) > 3 {
-		if start, err = c.Int(3); err != nil {
+	if len(c.Args) == 6 { // Redis checks the unit before the end
+		if inBits, err = bitUnit(c, 5); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,3 @@
-// Package command defines what a command is (Spec, Table, Ctx, Reply), the one way to run one (Check,
-// Call), and every data command, one file per family.
-//
-// A command is declared once, in the Spec beside its handler. COMMAND, COMMAND DOCS, ACL categories, key
-// extraction, script permission and the refusals of Check all derive from it.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package command
 
 // Flags are a command's flags, as COMMAND INFO lists them.

@@ -108,6 +108,9 @@ func (t *Table) remove(s *Spec) {
 	}
 }
 
+// Has reports whether s has not been removed. The ID of a removed command may belong to another one.
+func (t *Table) Has(s *Spec) bool { return s.id < len(t.specs) && t.specs[s.id] == s }
+
 // Rename gives a command another name, or none if to is empty. That is what callers see. COMMAND, the rules of ACL and the
 // statistics go on with the old name.
 func (t *Table) Rename(name, to string) error {

@@ -28,6 +28,7 @@ type blocks struct {
 	lent     bool    // a Decoder's
 	retired  []entry // made or removed in this turn
 	kept     int     // the first ones of them are needed for undo
+	pinned   int     // the first ones of those stay until no unit is suspended
 }
 
 // page is the header of a page. The rest of the page has the entries. There are no pointers in it, so Go's collector does not
@@ -200,10 +201,11 @@ func (b *blocks) keepRetired() {
 	b.kept = len(b.retired)
 }
 
-// sweepUnreferenced frees the memory of all retired entries that no suspended unit may bring back.
+// sweepUnreferenced frees the memory of all retired entries that no suspended unit may bring back. It runs at every preemption, so it
+// does not look again at those that it has kept before.
 func (b *blocks) sweepUnreferenced() {
-	kept := b.retired[:0]
-	for _, e := range b.retired {
+	kept := b.retired[:b.pinned]
+	for _, e := range b.retired[b.pinned:] {
 		switch w := entryBlockWord(e); {
 		case *w&blockRetired == 0:
 			*w &^= blockListed | blockKept
@@ -214,7 +216,7 @@ func (b *blocks) sweepUnreferenced() {
 		}
 	}
 	clear(b.retired[len(kept):])
-	b.retired, b.kept = kept, len(kept)
+	b.retired, b.kept, b.pinned = kept, len(kept), len(kept)
 }
 
 // sweep frees the memory of all retired entries, when no undo is possible any more.
@@ -226,7 +228,7 @@ func (b *blocks) sweep() {
 			b.free(e)
 		}
 	}
-	b.kept = 0
+	b.kept, b.pinned = 0, 0
 	if b.retired = b.retired[:0]; cap(b.retired) > maxKeptRetired {
 		b.retired = nil
 	}

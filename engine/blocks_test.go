@@ -180,3 +180,23 @@ func TestCollectorLeavesEntries(t *testing.T) {
 		t.Fatal(faults)
 	}
 }
+
+// A preemption must not cost more for each key that the script has removed before. The test hides the script's entries from the list,
+// so a sweep that visits them panics.
+func TestSweepSkipsEntriesOfSuspendedUnits(t *testing.T) {
+	b := &blocks{}
+	for range 2 {
+		ofScript := b.alloc(24)
+		b.keepRetired()
+		b.sweepUnreferenced()
+		b.retired[0] = nil
+		b.alloc(24)
+		b.sweepUnreferenced()
+		b.retired[0] = ofScript
+		during := pageOf(ofScript).used
+		b.sweep()
+		if after := b.pages[0].used; during != 1 || after != 0 {
+			t.Fatalf("%d entries are allocated during the script and %d after it, want 1 and 0", during, after)
+		}
+	}
+}

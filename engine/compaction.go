@@ -6,9 +6,9 @@ package engine
 // compactionWork is how many entries a step moves before it ends.
 const compactionWork = 128
 
-// loosen notes it if a size has many free places: more than one of 32, and more than two pages have.
+// loosen notes it if a size has many free places: more than one of 128, and more than two pages have.
 func (b *blocks) loosen(class uint16) {
-	if b.unfilled[class] > max(b.places[class]/32, 2*placesIn[class]) {
+	if b.unfilled[class] > max(b.places[class]/128, 2*placesIn[class]) {
 		b.loose = int(class) + 1
 	}
 }
@@ -32,12 +32,12 @@ func (ks *Keyspace) Compact() {
 	}
 }
 
-// compact empties pages of a size until one of 64 places is free.
+// compact empties pages of a size until one of 256 places is free.
 func (db *DB) compact(class uint16) {
 	b := db.blocks
 	for moved := 0; moved < compactionWork; {
 		p := b.emptiest(class)
-		if p == nil || b.unfilled[class] < max(b.places[class]/64, 2*placesIn[class]) {
+		if p == nil || b.unfilled[class] < max(b.places[class]/256, 2*placesIn[class]) {
 			b.loose = 0
 			for c := range paged {
 				b.loosen(uint16(c))

@@ -163,6 +163,7 @@ const (
 // previous bytes. The caller must change the returned entry, which may be another block.
 func (db *DB) change(e entry) entry {
 	m, ks := entryMeta(e), db.ks
+	ks.patches.edit.head = 0
 	if *m&flagOwned != 0 {
 		*m |= flagDirty // the entry's first touch in this unit restores it
 		db.modified(entryKey(e))

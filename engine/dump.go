@@ -94,7 +94,7 @@ func (h *Hash) dump(w *rdb.Writer) []byte {
 	}
 	_, o := h.object()
 	d := o.(*bigHash).d
-	return w.HashExpiring(h.Len(), func(f func(rdb.Field) bool) {
+	return w.HashExpiring(d.Len(), func(f func(rdb.Field) bool) { // includes the fields that a follower hides
 		d.All(func(e entry) bool {
 			return f(rdb.Field{Name: hashField(e), Value: hashValue(e), ExpireAt: fieldExpire(e)})
 		})

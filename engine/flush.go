@@ -81,6 +81,7 @@ func (db *DB) restoreFlushed(f *flushed) {
 
 // FlushAll removes every key of every database and returns how many there were.
 func (ks *Keyspace) FlushAll() int {
+	ks.ReadAll() // a database may be empty only through a write that a crash or a preempted script's rollback can undo
 	n := 0
 	for _, db := range ks.dbs {
 		if db.dict.Len() > 0 || db.observed() {

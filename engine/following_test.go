@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -74,6 +75,38 @@ func TestFollowingHides(t *testing.T) {
 	ks.Following = false
 	if unit(3000, func() { ks.ExpireDue(100) }); db.Len() != 2 || !ks.TurnTouched() {
 		t.Errorf("%d keys are left when this node leads", db.Len())
+	}
+}
+
+// A follower's payload has the expired fields too, with their times: the leader may still make them persistent.
+func TestFollowingWithMostFieldsExpired(t *testing.T) {
+	ks := enginetest.New(1)
+	db, key := ks.DB(0), []byte("h")
+	ks.BeginTurn(1_000_000)
+	ks.Begin(true)
+	h, _ := db.HashForUpdate(key)
+	h.Set([]byte("stays"), []byte("v"))
+	for i := range 1000 {
+		h.Set(fmt.Append(nil, i), []byte("v"))
+		h.SetExpire(fmt.Append(nil, i), 2000)
+	}
+	ks.End()
+	ks.EncodeTurn(nil)
+	ks.Following = true
+	ks.BeginTurn(3_000_000)
+	ks.Begin(true)
+	defer ks.End()
+	payload, _ := db.Dump(key)
+	if v, err := rdb.Decode(payload); err != nil || len(v.Fields) != 1001 {
+		t.Errorf("the payload has %d fields: %v", len(v.Fields), err)
+	}
+	h, _ = db.Hash(key)
+	for range 20 {
+		h.Random(func(field, _ []byte) {
+			if string(field) != "stays" {
+				t.Fatalf("the expired field %s was drawn", field)
+			}
+		})
 	}
 }
 

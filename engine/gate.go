@@ -7,6 +7,7 @@ type gate struct {
 	places    *[gatePlaces]uint64
 	all       uint64 // last turn that wrote a whole database
 	named     uint64 // last turn that wrote a named row
+	outside   uint64 // last turn on which state outside the keyspace depends: see UseOutsideState
 	last      uint64 // last turn that wrote anything
 	committed uint64 // all turns up to this one are durable
 	off       bool   // there is no store: nothing becomes durable, and nothing waits
@@ -88,6 +89,22 @@ func (ks *Keyspace) SawAll() {
 func (ks *Keyspace) awaitAll() {
 	if g := &ks.gate; g.last > g.committed {
 		ks.unit.saw = max(ks.unit.saw, g.last)
+	}
+}
+
+// UseOutsideState notes that the unit reads and may change state that is not in the keyspace, such as the Lua variables of a library.
+// That state may hold whatever an earlier such unit has written or read, so the reply waits for the same turn as that one's.
+func (ks *Keyspace) UseOutsideState() {
+	u, g := &ks.unit, &ks.gate
+	if u.outside = true; g.outside > g.committed {
+		u.saw = max(u.saw, g.outside)
+	}
+}
+
+func (ks *Keyspace) changedOutsideState(o Outcome) {
+	g := &ks.gate
+	if g.outside = max(g.outside, o.Saw); o.Touched && !g.off {
+		g.outside = ks.turn.seq
 	}
 }
 

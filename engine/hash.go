@@ -100,6 +100,9 @@ func (h *Hash) setAllCompact(pairs [][]byte) (created int, ok bool) {
 			return 0, false
 		}
 	}
+	if len(pairs) == 2 && h.e != nil && len(h.inline()) >= minPatched {
+		return 0, false // Set describes its edit
+	}
 	b := h.editInPlace(pairs...)
 	for i := 0; i < len(pairs); i += 2 {
 		field, val := pairs[i], pairs[i+1]
@@ -153,7 +156,10 @@ func (h *Hash) setCompact(field, val []byte, maxEntries int) (created, ok bool) 
 		h.setInline(KindHashCompact, b)
 		return true, true
 	}
-	b := h.inline()
+	b, firstTouch := h.inline(), h.db.ks.turn.touches.Len()
+	if len(b) >= minPatched {
+		prefetchBytes(b)
+	}
 	off := compact.Find(b, compact.First(b), field, 1)
 	if off < 0 {
 		if compact.Len(b)/2 >= maxEntries {
@@ -166,7 +172,9 @@ func (h *Hash) setCompact(field, val []byte, maxEntries int) (created, ok bool) 
 		return false, false // the limit was lowered
 	}
 	off = compact.Next(b, off)
-	h.setInline(KindHashCompact, compact.Replace(h.editInPlace(val), off, val))
+	size := compact.SizeAt(b, off)
+	h.setInline(KindHashCompact, compact.Replace(h.editWithin(compact.SizeOf(val)-size, val), off, val))
+	h.db.ks.patches.edit = edit{touch: firstTouch, head: off, tail: len(b) - off - size}
 	return false, true
 }
 
@@ -268,9 +276,11 @@ func (h *Hash) Random(f func(field, val []byte)) {
 		return
 	}
 	_, o := h.object()
-	e := o.(*bigHash).d.Random(rnd)
-	for tries := 0; h.db.ks.hides(e) && tries < 100; tries++ {
-		e = o.(*bigHash).d.Random(rnd)
+	d := o.(*bigHash).d
+	e := d.Random(rnd)
+	for tries := 100 * d.Len(); h.db.ks.hides(e) && tries > 0; tries-- { // enough to find a single live field
+		h.db.ks.YieldPoint(0)
+		e = d.Random(rnd)
 	}
 	f(hashField(e), hashValue(e))
 }

@@ -7,7 +7,11 @@ package engine
 // Every record belongs to a queue, which orders its records by a time. An entry's key is the queue's prefix (class,
 // database, length of the name, name) and then the record's key. Its expiry field holds the time.
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/evald/evald/internal/base/fair"
+)
 
 const (
 	// flagPlaced marks a record whose value is followed by its Place, u16.
@@ -30,7 +34,9 @@ type Queue struct {
 	db     *DB
 	prefix string
 	heap   expiryHeap
-	used   int64 // bytes of its entries
+	users  *fair.Shares[*Queue] // with ClassByUser: these have the heaps
+	count  int
+	used   int64 // see Memory
 }
 
 // A Record is an item of a Queue.
@@ -114,6 +120,9 @@ func (ks *Keyspace) queueOf(key []byte) *Queue {
 	if q == nil {
 		q = &Queue{Class: key[0], DB: int(key[1]), db: ks.byID[hiddenID], prefix: string(prefix)}
 		q.Name = q.prefix[queueHeader:]
+		if q.Class == ClassByUser {
+			q.users = new(fair.Shares[*Queue])
+		}
 		t.byPrefix[q.prefix], t.all = q, append(t.all, q)
 	}
 	t.last = q
@@ -123,7 +132,7 @@ func (ks *Keyspace) queueOf(key []byte) *Queue {
 // heap returns the heap that orders e by its expiry field.
 func (db *DB) heap(e entry) *expiryHeap {
 	if db.id == hiddenID {
-		return &db.ks.queueOf(entryKey(e)).heap
+		return db.ks.queueOf(entryKey(e)).heapOf(entryKey(e))
 	}
 	return &db.ttl
 }
@@ -202,19 +211,19 @@ func (q *Queue) Park(key []byte) bool {
 }
 
 // Foreign reports whether record i < Len is in a slot that the shard does not own.
-func (q *Queue) Foreign(i int) bool { return q.db.foreign(q.heap.items.At(i).t.entry()) }
+func (q *Queue) Foreign(i int) bool { return q.db.foreign(q.entryAt(i)) }
 
 // Len returns the number of records. Like Next and At, it sees foreign ones, and the changes of preempted units.
-func (q *Queue) Len() int { return q.heap.items.Len() }
+func (q *Queue) Len() int { return q.count }
 
 // Memory returns the bytes of the records, with an estimate for their places in the table and the heap.
-func (q *Queue) Memory() int64 { return q.used + 32*int64(q.Len()) }
+func (q *Queue) Memory() int64 { return q.used }
 
 // Next returns the earliest time, 0 if the queue is empty.
 func (q *Queue) Next() int64 { return q.heap.next() }
 
-// At returns record i < Len. The first is the earliest, and the others have no order.
-func (q *Queue) At(i int) Record { return q.record(q.heap.items.At(i).t.entry()) }
+// At returns record i < Len. The first is the earliest (of one user, with ClassByUser), and the others have no order.
+func (q *Queue) At(i int) Record { return q.record(q.entryAt(i)) }
 
 // Earliest copies the keys of records with the earliest time into keys, whose buffers it reuses, and returns how many.
 // It prefetches these records, and the keys of the same names. They come deepest first, which is cheapest to delete.

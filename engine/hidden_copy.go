@@ -76,6 +76,9 @@ func (ks *Keyspace) SetRecord(name, body []byte) error {
 // Clear deletes all records of the queue, as part of the running unit.
 func (q *Queue) Clear() {
 	q.db.ks.ReadAll() // a preempted unit may put back a record that it has removed
+	for q.users != nil && q.Len() > 0 {
+		q.users.Largest().Items.Clear()
+	}
 	for q.Len() > 0 {
 		q.Delete(q.At(q.Len() - 1).Key)
 	}

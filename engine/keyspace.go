@@ -1,20 +1,3 @@
-// Package engine is the keyspace: data, expiry, undo and a record of all changes.
-//
-// It has one owner, the command loop. It starts no goroutine, takes no mutex and does no I/O. It has no
-// clock and no randomness of its own: the loop passes the time to BeginTurn and a random source in Options.
-// Work comes in units (a command, a MULTI, a script):
-//
-//	ks.BeginTurn(now)
-//	ks.Begin(undo)   // one unit
-//	...              // lookups and typed mutators
-//	ks.End()         // or ks.Rollback()
-//	ks.EncodeTurn(w) // the durable rows of every element the turn touched
-//
-// Typed mutators (string.go, hash.go, ...) are the only code that changes data. Each of them records a
-// touch. The durable rows, undo, WATCH, the waking of blocked clients and client tracking all derive from
-// the touches, so a command handler cannot forget one.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package engine
 
 import (
@@ -88,6 +71,7 @@ type Keyspace struct {
 	stats   Stats
 	named   map[byte]RowSource
 	rowBuf  rowBuffers
+	patches patches
 	scratch []byte // for edits of small collections
 	walks   walks
 	dumper  rdb.Writer

@@ -23,6 +23,12 @@ type Ownership struct {
 	Released *Handover // a committed export that its target has not confirmed
 }
 
+// Vacant reports whether the shard has no slots, and cannot get any without a new move. A release counts until its target has confirmed
+// it, because a failover undoes one that is not committed.
+func (o *Ownership) Vacant() bool {
+	return o.Slots.Len() == 0 && o.Prepared == nil && o.Released == nil
+}
+
 // A Handover is the durable record of a slot move.
 type Handover struct {
 	ID, Token uint64 // chosen by the source and by the target

@@ -44,3 +44,13 @@ func (db *DB) prefetchGate(keys [][]byte) (sum uint64) {
 	}
 	return sum
 }
+
+// prefetchBytes loads b into the CPU cache faster than a walk over its elements would. The result only keeps the loads in the code.
+//
+//go:noinline
+func prefetchBytes(b []byte) (sum byte) {
+	for ; len(b) >= 256; b = b[256:] {
+		sum += b[0] + b[64] + b[128] + b[192]
+	}
+	return sum
+}

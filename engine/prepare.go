@@ -18,8 +18,10 @@ import (
 
 const (
 	defaultMinBulk = 4096
-	bulkRowBytes   = 32  // of a typical row: a unit with few touches is large if its bytes would fill MinBulk of them
-	rewriteBytes   = 256 // of memory that a rewrite may encode for each row that it saves
+	// A unit with few touches is large if it has so many bytes for each of MinBulk. Fewer are encoded within one quantum of the
+	// scheduler, so Prepare would only copy them twice more. The durable COPY of make bench NAME=sweep shows that.
+	bulkRowBytes = 256
+	rewriteBytes = 256 // of memory that a rewrite may encode for each row that it saves
 )
 
 // prepared is the result of Prepare.

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var bulkSeeds = flag.Uint64("bulk-seeds", 12, "seeds of TestBulkChanges")
@@ -150,7 +151,7 @@ func (w bulkWork) unit(ks *engine.Keyspace, rows engine.RowWriter) (err error) {
 
 // Whatever way large changes take, the store, a follower and a repaired leader end up with the same data.
 func TestBulkChanges(t *testing.T) {
-	for seed := range *bulkSeeds {
+	for seed := range testseed.Range(*bulkSeeds) {
 		leader, follower, stored := enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
 		leader.MinBulk = 40
 		w, applier := bulkWork{rand.New(rand.NewPCG(seed, 6)), leader.DB(0)}, follower.NewApplier()

@@ -73,7 +73,7 @@ func (db *DB) account(e entry, sign int) {
 	size := int64(sign * entrySize(e))
 	db.used += size
 	if db.id == hiddenID {
-		db.ks.queueOf(entryKey(e)).used += size
+		db.ks.queueOf(entryKey(e)).account(e, sign)
 	}
 	if db.protects(entryKey(e)) {
 		db.protected.add(e, sign)

@@ -4,6 +4,9 @@ package engine
 //
 // Hashes, sets, sorted sets and lists are repaired element by element. The rows of other big values depend on each other, so such a value
 // is loaded again. So is a list that has lost a range, and a value whose object ID the next leader may have given to another one.
+//
+// The rows of each kind (headers, elements, chunks) are read in ascending order. After a step back, the store would walk over the same
+// tombstones again, and the repair would take quadratic time (TestRepairWorkIsLinear in package persistence).
 
 import (
 	"bytes"
@@ -30,6 +33,7 @@ type Divergence struct {
 type divergedObject struct {
 	trimmed  bool                // it has lost a range of elements
 	changed  bool                // more than its header
+	missing  bool                // the keyspace had no such object, so it is loaded whole
 	elements map[string]struct{} // sub-keys
 	named    [2]bool             // by a header among the uncommitted rows, and among the committed ones
 }
@@ -139,11 +143,7 @@ func (a *Applier) Repair(d *Divergence, scan RowScanner) error {
 			r.restore(d, []byte(key), present[key])
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(d.objects)) {
-		if i, ok := a.objects[id]; ok && a.err == nil && d.objects[id].changed && !a.ks.objects.at(i).gone {
-			r.patch(a.ks.objects.at(i), d.objects[id].elements)
-		}
-	}
+	r.restoreObjects(d)
 	a.ks.events.list = a.ks.events.list[:a.ks.unit.events]
 	return a.err
 }
@@ -186,35 +186,55 @@ func (r repair) get(key []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
-// restore sets a row. If that is the header of an object that the keyspace lacks, it loads the object.
+// restore sets a row. If that is the header of an object that the keyspace lacks, it marks the object to be loaded.
 func (r repair) restore(d *Divergence, key, value []byte) {
 	id := uint64(0)
 	if key[0] == rowHeader {
 		id = headerObject(value)
 	}
 	_, known := r.objects[id]
-	if r.Set(key, value); id == 0 || known || r.err != nil {
-		return
+	if r.Set(key, value); id != 0 && !known {
+		d.object(id).missing = true
 	}
-	delete(d.objects, id)
-	prefix := r.ks.objects.at(r.objects[id]).home.rowPrefix(nil, id)
-	o := r.openFor(prefix)
+}
+
+// restoreObjects loads or patches the objects of d that have a key, in the order of their rows.
+func (r repair) restoreObjects(d *Divergence) {
+	byPrefix := map[string]*divergedObject{}
+	for id, diverged := range d.objects {
+		if i, ok := r.objects[id]; ok && (diverged.missing || diverged.changed) && !r.ks.objects.at(i).gone {
+			byPrefix[string(r.ks.objects.at(i).home.rowPrefix(nil, id))] = diverged
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
+		if r.err != nil {
+			return
+		}
+		if o, diverged := r.openFor([]byte(prefix)), byPrefix[prefix]; diverged.missing {
+			r.load(o)
+		} else {
+			r.patch(o, slices.Sorted(maps.Keys(diverged.elements)))
+		}
+		r.close()
+	}
+}
+
+// load fills an empty object.
+func (r repair) load(o *objectSlot) {
 	r.each(o.chunkPrefix(nil), func(sub, value []byte) error {
 		if o.rows = chunkRows; len(sub) > 0 && sub[0] == subRange {
 			return dropRange(o.v, sub[1:])
 		}
 		return readChunkRow(o.v, sub, value, o.v.putElement, o.v.dropElement)
 	})
-	r.each(prefix, o.v.putElement)
-	r.close()
+	r.each(o.home.rowPrefix(nil, o.id), o.v.putElement)
 }
 
 var errFound = errors.New("found")
 
-// patch restores some elements of an object.
-func (r repair) patch(o *objectSlot, elements map[string]struct{}) {
+// patch restores the elements of an object that have the sorted sub-keys subs.
+func (r repair) patch(o *objectSlot, subs []string) {
 	prefix, chunks := o.home.rowPrefix(nil, o.id), o.chunkPrefix(nil)
-	r.openFor(prefix)
 	r.tell(o, nil, true)
 	o.rows, o.unchunked = elementRows, nil
 	if err := r.scan(chunks, prefixEnd(nil, chunks), func(_, _ []byte) error { return errFound }); err == errFound {
@@ -222,32 +242,95 @@ func (r repair) patch(o *objectSlot, elements map[string]struct{}) {
 	} else {
 		r.fail(chunks, err)
 	}
-	inChunks := map[string]bool{} // or nowhere
-	for _, sub := range slices.Sorted(maps.Keys(elements)) {
+	values := map[string][]byte{}
+	var withoutRow []string
+	for _, sub := range subs {
 		if value, ok := r.get(slices.Concat(prefix, []byte(sub))); ok {
-			r.fail(prefix, o.v.putElement([]byte(sub), value))
-			continue
+			values[sub] = value
+		} else {
+			withoutRow = append(withoutRow, sub)
 		}
-		if o.v.dropElement([]byte(sub)); o.rows == chunkRows {
-			if _, removed := r.get(slices.Concat(chunks, []byte{subTombstone}, []byte(sub))); !removed {
-				inChunks[sub] = true
+	}
+	if o.rows == chunkRows && len(withoutRow) > 0 {
+		maps.Copy(values, r.findInChunks(o, withoutRow))
+	}
+	var drops, puts []string
+	for _, sub := range subs {
+		if _, ok := values[sub]; ok {
+			puts = append(puts, sub)
+		} else {
+			drops = append(drops, sub)
+		}
+	}
+	if l, ok := o.v.(*bigList); ok {
+		l.orderFromEnds(drops, puts)
+	}
+	for _, sub := range drops {
+		o.v.dropElement([]byte(sub))
+	}
+	for _, sub := range puts {
+		r.fail(prefix, o.v.putElement([]byte(sub), values[sub]))
+	}
+}
+
+// findInChunks returns the values that an object's chunks have for the sorted sub-keys subs, except those that a tombstone has removed.
+func (r repair) findInChunks(o *objectSlot, subs []string) map[string][]byte {
+	chunks, wanted, values := o.chunkPrefix(nil), map[string]bool{}, map[string][]byte{}
+	for _, sub := range subs {
+		wanted[sub] = true
+	}
+	r.each(append(chunks, subChunk), func(_, chunk []byte) error {
+		return readChunkRow(o.v, []byte{subChunk}, chunk, func(sub, value []byte) error {
+			if wanted[string(sub)] {
+				values[string(sub)] = bytes.Clone(value)
+			}
+			return nil
+		}, nil)
+	})
+	rest := subs
+	r.each(append(chunks, subRange), func(bounds, _ []byte) error { // in the order of their first sub-keys
+		first, last := string(bounds[:len(bounds)/2]), string(bounds[len(bounds)/2:])
+		for ; len(rest) > 0 && rest[0] <= last; rest = rest[1:] {
+			if rest[0] >= first {
+				delete(values, rest[0])
 			}
 		}
+		return nil
+	})
+	for _, sub := range subs {
+		if _, ok := values[sub]; !ok {
+			continue
+		}
+		if _, removed := r.get(slices.Concat(chunks, []byte{subTombstone}, []byte(sub))); removed {
+			delete(values, sub)
+		}
 	}
-	if len(inChunks) > 0 {
-		r.each(append(chunks, subRange), func(bounds, _ []byte) error {
-			first, last := string(bounds[:len(bounds)/2]), string(bounds[len(bounds)/2:])
-			maps.DeleteFunc(inChunks, func(sub string, _ bool) bool { return first <= sub && sub <= last })
-			return nil
-		})
-		r.each(append(chunks, subChunk), func(_, chunk []byte) error {
-			return readChunkRow(o.v, []byte{subChunk}, chunk, func(sub, value []byte) error {
-				if !inChunks[string(sub)] {
-					return nil
-				}
-				return o.v.putElement(sub, value)
-			}, nil)
-		})
+	return values
+}
+
+// orderFromEnds reorders the sorted sub-keys that are to be dropped, and those that are to be put afterwards, so that undoing pushes and
+// pops changes the list only at its ends. Elsewhere, adding or removing a chunk takes time in proportion to the list's length.
+func (l *bigList) orderFromEnds(drops, puts []string) {
+	subAt := func(i int) string {
+		cur := l.l.Seek(i)
+		return string(binary.BigEndian.AppendUint64(nil, posBits(cur.Pos())))
 	}
-	r.close()
+	isDropped := func(i int) bool {
+		_, found := slices.BinarySearch(drops, subAt(i))
+		return found
+	}
+	first, last := 0, l.length()-1 // the outermost elements that stay
+	for first <= last && isDropped(first) {
+		first++
+	}
+	for first <= last && isDropped(last) {
+		last--
+	}
+	if first > last {
+		return
+	}
+	afterLast, _ := slices.BinarySearch(drops, subAt(last))
+	beforeFirst, _ := slices.BinarySearch(puts, subAt(first))
+	slices.Reverse(drops[afterLast:])
+	slices.Reverse(puts[:beforeFirst])
 }

@@ -153,6 +153,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.rowBuf.tombstones = ks.rowBuf.tombstones[:0]
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
+		ks.encodePatches(w)
 		ks.encodeChunks(w)
 		ks.encodeLink(w)
 		ks.encodeOwnership(w)
@@ -161,6 +162,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.stamps.add(ks.nowUs, seq)
 	}
 	ks.turn.timed, ks.turn.prepared = false, nil
+	ks.patches.arena = ks.patches.arena[:0]
 	ks.turn.touches.Truncate(0)
 	if ks.turn.arena = ks.turn.arena[:0]; cap(ks.turn.arena) > maxKeptArena {
 		ks.turn.arena = nil
@@ -250,7 +252,7 @@ func (ks *Keyspace) encodeTouches(w RowWriter) {
 		}
 		if t := ts.At(i); t.kind >= touchWhole {
 			first = min(first, i)
-		} else if !t.encoded {
+		} else if !t.encoded && !t.patched {
 			ks.encodeTouch(w, t)
 		}
 	}

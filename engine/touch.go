@@ -45,6 +45,7 @@ type touch struct {
 	obj     uint32 // object index
 	expiry  bool   // entry of a big module value: only its expiry changes
 	encoded bool   // Prepare has dealt with its row
+	patched bool   // entry: see patch.go
 	id      uint64 // object id; swap: id of the other database
 	name    span   // key, element or row name
 	prev    span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
@@ -84,6 +85,7 @@ type unit struct {
 	readAll     bool       // it has read something that depends on all keys
 	alone       bool       // see RunAlone
 	once        bool       // see RunOnce
+	outside     bool       // see UseOutsideState
 	suspension  *Suspended // its read and write sets and saved state, or nil
 	follows     bool       // an Applier runs it
 	prepared    *prepared  // see Prepare
@@ -156,12 +158,18 @@ func (ks *Keyspace) End() Outcome {
 		ks.turn.arena = ks.turn.arena[:u.arena]
 	}
 	o := Outcome{Touched: touched && !u.applied, Saw: u.saw}
+	if u.outside {
+		ks.changedOutsideState(o)
+	}
 	if o.Touched {
 		ks.turn.bytes += u.bytes
 		if ks.shard != nil && !(ks.TurnPrepared() && ks.exporting()) { // adoptPrepared has done it
 			ks.endShardUnit()
 		}
 		ks.finishTouches(u)
+		if len(ks.undo) >= minPatched && ks.patches.writer != nil {
+			ks.makePatches(u)
+		}
 	}
 	o.Apart = ks.UnitWasSuspended()
 	ks.endUndo()

@@ -51,21 +51,26 @@ func (v *value) edit() []byte {
 // editInPlace is edit for a compact sequence that will certainly change, and gains at most the given elements and one number. If the
 // key's block has room for those, it records the change and returns the value itself instead of a copy. setInline must follow.
 func (v *value) editInPlace(added ...[]byte) []byte {
+	growth := min(len(added), 1) * compact.MaxOverhead
+	for _, a := range added {
+		growth += len(a) + compact.MaxOverhead
+	}
+	return v.editWithin(growth, added...)
+}
+
+// editWithin is editInPlace for a caller that knows by how many bytes the sequence grows at most.
+func (v *value) editWithin(growth int, added ...[]byte) []byte {
 	if v.e == nil || len(v.inline()) == 0 {
 		return v.edit()
 	}
-	size, need := entryCapacity(v.e), len(entryBlock(v.e))
-	if len(added) > 0 {
-		need += compact.MaxOverhead
+	size := entryCapacity(v.e)
+	if len(entryBlock(v.e))+growth > size {
+		return v.edit()
 	}
 	for _, a := range added {
 		if uintptr(unsafe.Pointer(unsafe.SliceData(a)))-uintptr(v.e) < uintptr(size) { // the edit would move it
 			return v.edit()
 		}
-		need += len(a) + compact.MaxOverhead
-	}
-	if need > size {
-		return v.edit()
 	}
 	v.e = v.db.change(v.e)
 	from := entryValueOffset(v.e)

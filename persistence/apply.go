@@ -19,6 +19,7 @@ type applier struct {
 	active     *writeBuffer
 	spare      *writeBuffer // changes places with active; nil during a flush
 	pool       pagePool
+	bases      []record  // in active, of the patches that gather has not got yet
 	flushing   int       // bytes of the buffer that is being flushed
 	logged     int64     // bytes that the WAL has got since the last flush began
 	maxLog     int64     // commits wait while it has got more during that flush
@@ -75,7 +76,7 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	if a.active.size >= a.capacity && a.capacity < a.limit && time.Since(a.began) < quickFill {
 		a.resize(2*a.active.size, 0)
 	}
-	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch
+	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch+a.dropBases()
 	a.logged += int64(logged)
 	a.measure()
 	t.countRows(len(batch))
@@ -193,6 +194,7 @@ func (t *Tables) applies() {
 		a.resize(a.capacity, t.compactor.live.Load())
 		w.stamp(number, a.term)
 		a.active, a.spare, a.flushing, a.logged = a.spare, nil, w.size, 0
+		a.keepBases()
 		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()
@@ -238,7 +240,8 @@ func (t *Tables) flushPatiently(w *writeBuffer, number uint64) (uint64, error) {
 			if changed = a.number > number; changed {
 				w.absorb(a.active)
 				w.stamp(a.number, a.term)
-				a.active.reset(0)
+				a.active.reset(0) // reuses no page
+				a.keepBases()
 				number, a.flushing, a.logged = a.number, w.size, 0
 				a.measure()
 			}

@@ -44,11 +44,16 @@ func (a *applier) resize(capacity int, live int64) {
 	a.capacity = min(max(capacity, leastBuffer, int(live/bufferShare)), a.limit)
 }
 
+// fixedOverhead is the memory of the executable, Go's runtime and the pools for large commands and replies.
+const fixedOverhead = 80 << 20
+
 // FitBuffers sets the limit of the write buffer for data limited to maxMemory bytes, 0 for no limit. Any goroutine may call it.
 func (t *Tables) FitBuffers(maxMemory int) {
 	size := t.opts.MemTableSize
 	if maxMemory > 0 {
-		total := t.opts.Memory + min(int64(maxMemory)/40, 40<<20)
+		// The process may exceed maxMemory by a fifth. Its other parts leave about an eighth, less their fixed size.
+		spare := max(0, int64(maxMemory)/8-fixedOverhead)
+		total := t.opts.Memory + min(int64(maxMemory)/40, spare, 40<<20)
 		size = min(size, total*3/5) // the rest is for the batches, and for the rows that arrive during a flush
 	}
 	t.applier.mu.Lock()

@@ -84,7 +84,11 @@ func (s *Store) Notify(f func()) { s.notify = f }
 func (s *Store) Durable() uint64 { return s.durable.Load() }
 
 // rows writes to the growing batch. The loop has it between Batch and Commit.
-type rows struct{ b *pebble.Batch }
+type rows struct {
+	b            *pebble.Batch
+	applier      *applier
+	takesPatches bool
+}
 
 var _ engine.RowWriter = (*rows)(nil)
 
@@ -131,7 +135,7 @@ func (s *Store) Batch() engine.RowWriter {
 		}
 	}
 	s.encoding = true
-	s.rows.b = s.growing
+	s.rows = rows{s.growing, &s.applier, s.takesPatches()}
 	s.mu.Unlock()
 	return &s.rows
 }

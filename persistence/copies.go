@@ -225,12 +225,9 @@ func (t *Tables) ReadAt(read func(index uint64, scan engine.RowScanner) error) e
 	if err != nil {
 		return err
 	}
-	it, err := rows.NewIter(&pebble.IterOptions{UpperBound: []byte{pieceRow}})
-	if err != nil {
-		return t.openError(err)
-	}
-	defer it.Close()
-	return read(index, (&seeker{t: t, rows: rows, it: it}).scan)
+	s := t.newSeeker(rows)
+	defer s.close()
+	return read(index, s.scan)
 }
 
 // appliedSnapshot flushes the write buffer, and returns a snapshot.

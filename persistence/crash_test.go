@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // Crash-clone: random units on a store whose file system can be cloned as a power failure or a kill would leave it. What is loaded from
@@ -219,7 +220,7 @@ func crashRounds(few int) uint64 {
 
 func TestCrashCloneKeepsEveryAcknowledgedTurn(t *testing.T) {
 	failures := 0
-	for seed := range crashRounds(200) {
+	for seed := range testseed.Range(crashRounds(200)) {
 		if err := newCrashRun(seed).run(); err != nil {
 			t.Error(err)
 			if failures++; failures == 5 {

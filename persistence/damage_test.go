@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence/wal"
 )
 
@@ -157,7 +158,7 @@ func TestDamageIsFoundOrHarmless(t *testing.T) {
 	intact, states, o := storeToDamage(t)
 	last := states[len(states)-1]
 	found, harmless, older := map[string]int{}, map[string]int{}, map[string]int{}
-	for seed := range max(400, crashRounds(400)) { // fewer may miss a kind of file
+	for seed := range testseed.Range(max(400, crashRounds(400))) { // fewer may miss a kind of file
 		fs := intact.CrashClone(vfs.CrashCloneCfg{})
 		rng := rand.New(rand.NewPCG(seed, 21))
 		what, file, ok := damage(t, fs, rng)

@@ -73,15 +73,22 @@ func appendCounted(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
+func appendDeltaStart(dst, value []byte, baseSize int) []byte {
+	return binary.AppendUvarint(binary.BigEndian.AppendUint32(append(dst, 0), deltaChecksum(value)), uint64(baseSize))
+}
+
+func appendDeltaPart(dst, literal []byte, from, n int) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(appendCounted(dst, literal), uint64(from)), uint64(n))
+}
+
 // appendDelta appends a delta that turns base into value. It returns false if that saves less than half.
 func appendDelta(dst, base, value []byte) ([]byte, bool) {
-	dst = binary.BigEndian.AppendUint32(append(dst, 0), deltaChecksum(value))
-	dst = binary.AppendUvarint(dst, uint64(len(base)))
+	dst = appendDeltaStart(dst, value, len(base))
 	done, literal := 0, 0
 	emit := func(at, from, n int) {
 		literal += at - done
 		if 2*literal <= len(value) {
-			dst = binary.AppendUvarint(binary.AppendUvarint(appendCounted(dst, value[done:at]), uint64(from)), uint64(n))
+			dst = appendDeltaPart(dst, value[done:at], from, n)
 		}
 		done = at + n
 	}

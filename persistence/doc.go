@@ -13,6 +13,28 @@
 // A failed write or sync of the WAL or the manifest, and any corruption, end the process, so that nothing is acknowledged which may be
 // lost. A full disk does not: disk.go refuses writes before it fills.
 //
+// # The write buffer
+//
+// A row that is still in the write buffer is logged as a delta (delta.go). For a compact collection of 1 KB or more, the engine computes
+// that delta itself, from undo's copy (engine/patch.go). The batch and the write buffer then get only this patch. That needs a single
+// server without an archive, and no commit in flight.
+//
+// The buffer is flushed when it is full or the WAL needs to reuse a file. Commits wait if 32 MB of new rows or two WAL files accumulate
+// during one flush. A flush that does not fit on the disk is not written. Later commits join its buffer until deletions have made it small
+// enough.
+//
+// # Compaction
+//
+// Live data is estimated from a sample of about 8,000 rows, so the store knows where its garbage is without reading anything (live.go). The
+// key space is divided into about 32 segments of equal live size (segments.go). A compaction rewrites the segment with the largest share of
+// garbage, and needs free space only for that.
+//
+// Garbage may reach 3/4 of the live data under load, and 3/10 when the store is idle. Both limits are lower on a nearly full disk. A
+// segment with many tables or tombstones is compacted too, because they slow down a start.
+//
+// A compaction sleeps most of the time to leave CPU time for the loop, and less as it falls behind. Then commits are delayed, and finally
+// flushes wait (compactor.go).
+//
 // # What we rely on in Pebble
 //
 // Check these when you update it. TestPebbleFormat, the crash tests and space_test.go cover most of them.

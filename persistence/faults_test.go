@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Faults of the file system: whatever call fails, and however, an acknowledged turn is there after the restart.
@@ -65,7 +66,7 @@ func (f *faultRun) run() (failed bool, err error) {
 	}()
 	select {
 	case <-f.end:
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Timeout):
 		var stacks strings.Builder
 		pprof.Lookup("goroutine").WriteTo(&stacks, 1)
 		return true, fmt.Errorf("%v: the trace hangs\n%s", f, &stacks)
@@ -131,7 +132,7 @@ func recordTurns(n int) []recordedTurn {
 	w, turns := enginetest.NewWorkload(ks, 1), []recordedTurn{{state: ks.Digest()}}
 	for range n {
 		w.Turn()
-		r := rows{new(pebble.Batch)}
+		r := rows{b: new(pebble.Batch)}
 		ks.EncodeTurn(&r)
 		turns = append(turns, recordedTurn{r.b.Repr(), ks.Digest()})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // The reply gate from end to end: whatever a client was told, as a writer or as a reader, is there after a power failure.
@@ -107,7 +108,7 @@ func (g *gateRun) run(seed uint64) error {
 }
 
 func TestReleasedRepliesAreTrueAfterACrash(t *testing.T) {
-	for seed := range crashRounds(200) {
+	for seed := range testseed.Range(crashRounds(200)) {
 		if err := new(gateRun).run(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

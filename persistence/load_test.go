@@ -7,12 +7,12 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Loading in ranges side by side, and rows that this program never wrote.
@@ -180,9 +180,7 @@ func TestNothingIsCompactedBeforeTheLoadHasEnded(t *testing.T) {
 	if again := mustLoad(t, s); again.Digest() != ks.Digest() {
 		t.Error(enginetest.Diff(ks, again))
 	}
-	for end := time.Now().Add(20 * time.Second); s.Metrics().L0Sublevels > 4; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatalf("%d sublevels long after the load", s.Metrics().L0Sublevels)
-		}
+	if !testwait.Until(func() bool { return s.Metrics().L0Sublevels <= 4 }) {
+		t.Fatalf("%d sublevels long after the load", s.Metrics().L0Sublevels)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // Metamorphic runs: the same units under other policies, memtable and queue sizes, restarts, flushes and compactions end in the same state.
@@ -65,7 +66,7 @@ func TestConditionsDoNotChangeTheState(t *testing.T) {
 	if testing.Short() {
 		seeds = min(seeds, 5)
 	}
-	for seed := range uint64(seeds) {
+	for seed := range testseed.Range(uint64(seeds)) {
 		plain := enginetest.New(seed)
 		w := enginetest.NewWorkload(plain, seed)
 		for range 150 {

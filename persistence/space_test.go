@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestPebbleFormat(t *testing.T) {
@@ -171,7 +172,7 @@ type slowTables struct {
 func (s *slowTables) MaybeError(op errorfs.Op) error {
 	if op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".sst") {
 		s.written.Add(1)
-		<-time.After(time.Duration(s.delay.Load()))
+		time.Sleep(testwait.Workload(time.Duration(s.delay.Load())))
 	}
 	return nil
 }
@@ -201,7 +202,19 @@ func TestFlushAllRewritesNothing(t *testing.T) {
 	c := newChurn(t, spaceOptions(t, errorfs.Wrap(mem, tables)), 1)
 	defer mustClose(t, c.s)
 	c.setMany(0, 2000, func() int { return 2000 })
-	proctest.Await(t, "an idle store", func() bool { return c.s.compactor.idle.Load() && !c.s.compactor.busy.Load() })
+	// A store counts as idle when no rows come, although it may still be flushing the earlier ones.
+	waitIdle(c.s)
+	newest, _ := c.s.Applied()
+	if err := c.s.applyThrough(newest); err != nil {
+		t.Fatal(err)
+	}
+	// An idle store compacts more eagerly, and idle is set before the compactor wakes up. So busy alone does not show that it is done.
+	proctest.Await(t, "the compactions of an idle store", func() bool {
+		c.s.live.mu.Lock()
+		defer c.s.live.mu.Unlock()
+		now := c.s.situation()
+		return now.idle && now.choose(c.s.survey()) == nil && !c.s.compactor.busy.Load()
+	})
 	before := tables.written.Load()
 	c.begin()
 	c.ks.FlushAll()
@@ -209,7 +222,7 @@ func TestFlushAllRewritesNothing(t *testing.T) {
 	commitTurn(c.s, c.ks)
 	proctest.Await(t, "the removal of the tables", func() bool { return filesBytes(mem, ".sst") < 128<<10 })
 	if n := tables.written.Load() - before; n > 20 { // the store's own rows; the data would take hundreds
-		t.Errorf("compactions have made %d writes", n)
+		t.Errorf("FLUSHALL has caused %d writes to tables, want at most 20", n)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A disk that stands still for half a minute, as make faults has it; wal_test.go has the same without the time.
@@ -42,13 +43,11 @@ func TestDiskStalledFor30Seconds(t *testing.T) {
 			s, ks := mustOpen(t, o), enginetest.New(1)
 			waitDurable(s, setTurn(s, ks, 100))
 			fs.stall.Lock()
-			moves := time.After(30 * time.Second)
-			turns := time.NewTicker(time.Millisecond)
+			moves := time.After(testwait.Workload(30 * time.Second))
+			turns := time.NewTicker(testwait.Workload(time.Millisecond))
 			defer turns.Stop()
 			setTurn(s, ks, 100)
-			for s.wal.syncs.Load() == 0 { // until a sync stands
-				<-turns.C
-			}
+			testwait.For(t, "a stalled sync", func() bool { return s.wal.syncs.Load() > 0 })
 			before, longest, n := s.Durable(), time.Duration(0), 0
 			for stalled := true; stalled; {
 				select {

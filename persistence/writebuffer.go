@@ -65,6 +65,9 @@ type writeBuffer struct {
 	size    int // bytes of memory
 	pool    *pagePool
 
+	awaitsPatches bool   // see patch.go
+	patched       []byte // scratch
+
 	// Range deletes are resolved by the flush. A row is dead if a range covers it whose index is at least its record's count.
 	ranges    []keyRange
 	lastRange [256]int // by the first byte of a key: len(ranges) after the newest range that may cover it
@@ -145,6 +148,10 @@ func (w *writeBuffer) add(batch []byte, borrow bool) error {
 				w.put(r, borrow)
 			case rowbatch.DeleteRange:
 				w.deleteRange(r.key, r.value)
+			case rowbatch.Delta:
+				if err := w.patch(r); err != nil {
+					return err
+				}
 			default:
 				return pebble.ErrInvalidBatch
 			}

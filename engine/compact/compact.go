@@ -187,6 +187,9 @@ func SizeOf(s []byte) int {
 	return it.size() + backSize(it.size())
 }
 
+// SizeAt returns the bytes of the element at off.
+func SizeAt(b []byte, off int) int { return after(b, off) - off }
+
 // Delete removes up to n elements starting with the one at off. The element after them, if any, is then at off;
 // if there is none, off equals the new length.
 func Delete(b []byte, off, n int) []byte {

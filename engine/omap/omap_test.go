@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testheap"
 )
 
 // TestAgainstModel grows maps to three levels and empties them again.
@@ -77,18 +78,12 @@ func compare(t *testing.T, m *Map, model map[string][]byte, rng *rand.Rand) {
 }
 
 func TestMemoryEstimate(t *testing.T) {
-	heap := func() float64 {
-		var s runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&s)
-		return float64(s.HeapAlloc)
-	}
 	for _, size := range []int{8, 100, 4000} {
-		before, m, value := heap(), &Map{}, make([]byte, size)
+		before, m, value := testheap.Live(), &Map{}, make([]byte, size)
 		for i := range 4 << 20 / (size + 24) {
 			m.Set(fmt.Appendf(nil, "%016x", uint64(i)*0x9e3779b97f4a7c15), value)
 		}
-		if ratio := (heap() - before) / float64(m.Memory()); ratio < 0.85 || ratio > 1.15 {
+		if ratio := float64(testheap.Live()-before) / float64(m.Memory()); ratio < 0.85 || ratio > 1.15 {
 			t.Errorf("values of %d bytes take %.2f times the estimate", size, ratio)
 		}
 	}

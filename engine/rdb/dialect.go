@@ -104,7 +104,7 @@ func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 		}
 	}
 	version := max(to.version(kind), writeVersion)
-	if kind == opKeyMeta || PayloadVersion(payload) == int(version) {
+	if kind == opKeyMeta || reassignedType(kind, PayloadVersion(payload)) != "" || PayloadVersion(payload) == int(version) {
 		return payload, nil
 	}
 	w.buf = appendFooter(append(w.buf[:0], b...), version)

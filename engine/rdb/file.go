@@ -183,6 +183,11 @@ func (f *FileReader) entry(e *Entry, kind byte) {
 		return
 	}
 	f.key = append(f.key[:0], key...) // it may alias the item
+	if what := reassignedType(kind, f.version); what != "" {
+		// This package does not know the layout, so it cannot skip the value.
+		f.failUnknown("key " + shortQuote(f.key) + ": " + UnsupportedError{what}.Error())
+		return
+	}
 	f.item = append(f.item[:0], kind)
 	if f.value(kind); f.err != nil && isNewer(f.version) && !errors.Is(f.err, ErrFooter) { // it may be a new encoding within a known type
 		f.err = fmt.Errorf("key %s, RDB type %d: %w", shortQuote(f.key), kind, f.err)
@@ -322,8 +327,6 @@ func (f *FileReader) value(kind byte) {
 		f.templateListpackRef()
 	case typeTemplateArrayRef:
 		f.templateArrayRef()
-	case typeGCRA: // its layout is unknown, so it cannot be skipped
-		f.fail("key " + shortQuote(f.key) + ": " + UnsupportedError{gcraName}.Error())
 	case typeArray:
 		f.array()
 	case typeModule:

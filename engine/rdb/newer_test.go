@@ -47,3 +47,32 @@ func TestPayloadsOfNewerVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestReassignedTypes(t *testing.T) {
+	const value = "\x01\x01\x01a" // as type 29, the start of a hash template
+	for _, tt := range []struct {
+		version int
+		kind    byte
+		want    string
+	}{
+		{14, 29, "a GCRA rate limiter (RDB type 29)"},
+		{15, 33, "a GCRA rate limiter (RDB type 33)"},
+		{16, 33, "a native Roaring bitmap (RDB type 33)"},
+		{17, 33, "a native Roaring bitmap (RDB type 33)"},
+	} {
+		_, err := decodeFile(file(tt.version, string(tt.kind)+"\x01k"+value))
+		if err == nil || !strings.Contains(err.Error(), tt.want) || strings.Count(err.Error(), `key "k"`) != 1 {
+			t.Errorf("file of version %d: error %v, want the key once and %q", tt.version, err, tt.want)
+		}
+		payload := appendFooter(append([]byte{tt.kind}, value...), uint16(tt.version))
+		if _, err := Decode(payload); err != (UnsupportedError{tt.want}) {
+			t.Errorf("payload of version %d: error %v, want %q", tt.version, err, tt.want)
+		}
+		if got, err := new(Writer).Convert(payload, Redis); err == nil && PayloadVersion(got) != tt.version {
+			t.Errorf("Convert changed version %d to %d, which gives type %d another meaning", tt.version, PayloadVersion(got), tt.kind)
+		}
+	}
+	if _, err := Decode(appendFooter([]byte{33, 0}, 81)); !errors.Is(err, VersionError{81}) {
+		t.Errorf("Valkey's type 33: error %v, want a VersionError", err)
+	}
+}

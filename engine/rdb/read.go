@@ -45,6 +45,9 @@ func DecodeLazily(payload []byte, fits func(bytes int64) bool, yield func(bytes 
 	if len(b) == 0 {
 		return Value{}, ErrFormat
 	}
+	if what := reassignedType(b[0], PayloadVersion(payload)); what != "" {
+		return Value{}, UnsupportedError{what}
+	}
 	// Bytes behind the value are ignored, as in Redis.
 	r := &decoder{rest: b[1:], fits: fits, yield: yield}
 	var v Value
@@ -289,8 +292,6 @@ func (r *decoder) value(kind byte) Value {
 		return r.module(kind)
 	case typeTemplateListpack, typeTemplateArray:
 		return r.templateHash(kind)
-	case typeGCRA:
-		return r.refuse(gcraName)
 	case opKeyMeta:
 		return r.refuse("a key with module metadata")
 	}

@@ -15,14 +15,11 @@ const (
 	typeTemplateListpackRef = 30 // only that listpack
 	typeTemplateArray       = 31 // names; a string for each value
 	typeTemplateArrayRef    = 32 // the template's number; a string for each value
-	typeGCRA                = 33 // only in special builds of Redis
 
 	opTemplate = 242 // the template's number; counted names
 
 	namesListpack = 0
 	namesCounted  = 1
-
-	gcraName = "a GCRA rate limiter (RDB type 33)"
 )
 
 func carriesTemplate(kind byte) bool {

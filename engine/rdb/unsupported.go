@@ -29,6 +29,18 @@ func (r *decoder) refuse(what string) Value {
 	return Value{}
 }
 
+// reassignedType names an unsupported type whose number means something else in another version, and returns "" for all other types.
+// Only special builds of Redis have GCRA values. Their number follows the last regular type, so the next new type takes it over.
+func reassignedType(kind byte, version int) string {
+	switch {
+	case kind == 29 && version == 14, kind == 33 && version == 15:
+		return fmt.Sprintf("a GCRA rate limiter (RDB type %d)", kind)
+	case kind == 33 && version > 15 && dialectOf(version) == Redis:
+		return "a native Roaring bitmap (RDB type 33)"
+	}
+	return ""
+}
+
 // moduleType splits a module type's identity: nine characters of 6 bits, then 10 bits for the version of its encoding.
 func moduleType(id uint64) (name string, encoding int) {
 	var b [9]byte

@@ -53,7 +53,7 @@ func (it *Iterator) enter() {
 	if it.rev {
 		it.p = n.end()
 	} else {
-		it.p = skip(n.lp, it.masterName, it.masterFields+1)
+		it.p = skip(n.lp, it.masterName, it.masterFields+1) + n.trimmed
 	}
 }
 

@@ -21,9 +21,10 @@ const (
 
 // node holds the entries from first on. first stays when the entry that gave it is deleted.
 type node struct {
-	first  ID
-	lp     []byte
-	cursor int // offset of the entry that was read or deleted last, or 0; every change calls addCounts, which resets it
+	first   ID
+	lp      []byte
+	cursor  int // offset of the entry that was read or deleted last, or 0; every change calls addCounts, which resets it
+	trimmed int // bytes from start on that have only tombstones. A capped stream would otherwise walk over them in every XADD
 }
 
 // entry describes one entry of a node.
@@ -219,6 +220,8 @@ func (n *node) setDeleted(e *entry, deleted bool) {
 	flags, d := e.flags&^flagDeleted, -1
 	if deleted {
 		flags, d = e.flags|flagDeleted, 1
+	} else {
+		n.trimmed = 0
 	}
 	n.lp = listpack.SetInt(n.lp, e.at, flags) // before the counts: they may move it
 	before := len(n.lp)
@@ -234,6 +237,7 @@ func (n *node) insert(p int, id ID, pairs [][]byte) {
 	same := n.sameFields(pairs)
 	one := appendEntry(listpack.New(0), n.first, id, pairs, same)
 	n.lp = listpack.Splice(n.lp, p, p, listpack.Elements(one), listpack.Len(one))
+	n.trimmed = 0
 	n.addCounts(1, 0)
 }
 
@@ -255,7 +259,7 @@ func (n *node) rebase(first ID) {
 		lp = listpack.AppendInt(lp, int64(e.id.Seq-first.Seq))
 		lp = listpack.AppendElements(lp, n.lp[rest:p], count)
 	}
-	n.first, n.lp = first, lp
+	n.first, n.lp, n.trimmed = first, lp, 0
 }
 
 // countFrom returns the number of listpack elements from the entry at p to the end.

@@ -109,13 +109,14 @@ func (s *Stream) visitNode(i int, visit func(*Iterator)) {
 func (s *Stream) trimWithin(i int, spec TrimSpec, visit func(*Iterator)) (deleted int) {
 	n := &s.nodes[i]
 	fields, _ := n.master()
-	for p := n.start(); p < n.end(); {
+	for p := n.start() + n.trimmed; p < n.end(); {
 		e := n.entryAt(p, fields)
 		if spec.ByID && !e.id.Less(spec.MinID) || !spec.ByID && uint64(s.length) <= spec.MaxLen {
 			break
 		}
 		p = n.after(&e)
 		if e.deleted() {
+			n.trimmed += p - e.at
 			continue
 		}
 		if visit != nil {
@@ -128,6 +129,7 @@ func (s *Stream) trimWithin(i int, spec TrimSpec, visit func(*Iterator)) (delete
 		size := len(n.lp)
 		n.setDeleted(&e, true)
 		p += len(n.lp) - size // the counts in front may have changed size
+		n.trimmed = p - n.start()
 		s.bytes += len(n.lp) - size
 		s.length--
 		deleted++

@@ -25,7 +25,7 @@ func (g Guide) After(d time.Duration) Guide {
 type shard struct {
 	// Sharded says that other shards may follow this clock.
 	Sharded bool
-	// Unobserved says that the shard has no slots and has accepted none. It has no TTLs then, and may jump forward to its guide.
+	// Unobserved says that the shard is vacant (engine.Ownership.Vacant). It has no TTLs then, and may jump forward to its guide.
 	Unobserved bool
 
 	guide *Guide // as of the newest tick

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A job goes on when a write stalls, and stays where it is when each write is short.
@@ -43,7 +45,7 @@ func TestStalledWriteOnTheRealClock(t *testing.T) {
 		began, w := time.Now(), j.Begin()
 		select {
 		case <-taken:
-		case <-time.After(30 * time.Second):
+		case <-time.After(testwait.Timeout):
 			t.Fatal("no goroutine has taken over")
 		}
 		if took := time.Since(began); j.End(w) || took < Patience {

@@ -74,6 +74,22 @@ func Abort(c net.Conn) {
 	c.Close()
 }
 
+// Readable reports, without waiting, whether the socket of a connection has unread bytes or has ended. It returns false for a
+// connection without a socket.
+func Readable(c net.Conn) (readable bool) {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { readable = hasInput(fd) }) // fails only if it is closed
+	}
+	return readable
+}
+
 // conn is a TCP connection that a timer checks for silence.
 type conn struct {
 	net.Conn // tcp, without the methods that would bypass Read and Write

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // tests/replication has the tests with lost packets.
@@ -29,7 +31,7 @@ func TestSlowServerIsNotCut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.AfterFunc(6*limit, func() {
+			time.AfterFunc(testwait.Workload(6*limit), func() {
 				defer server.Close()
 				io.CopyN(io.Discard, server, int64(size))
 				io.WriteString(server, "done")

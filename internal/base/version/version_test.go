@@ -23,6 +23,7 @@ func TestCommit(t *testing.T) {
 func TestSameVersionEverywhere(t *testing.T) {
 	for file, before := range map[string]string{
 		"clients/python/pyproject.toml": `version = "`,
+		"package.json":                  `"version": "`,
 		"clients/ts/package.json":       `"version": "`,
 		"clients/ts/package-lock.json":  "\n" + `  "version": "`,
 		"packaging/chart/Chart.yaml":    "version: " + Release + "\nappVersion: \"",

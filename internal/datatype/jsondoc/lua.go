@@ -264,12 +264,12 @@ func (r *luaReader) exactNumber(text lua.Value) error {
 func (r *luaReader) sortNames(names []lua.Value, meta *lua.Table) {
 	rank := map[string]int{}
 	for i := 1; len(names) > 1 && meta != nil && meta.GetInt(i).IsString(); i++ {
-		r.c.Steps(4 + len(meta.GetInt(i).Str())/64)
+		r.c.Steps(4 + len(meta.GetInt(i).Bytes())/64)
 		rank[meta.GetInt(i).Str()] = math.MinInt32 + i
 	}
 	slices.SortFunc(names, func(a, b lua.Value) int {
-		r.c.Steps(4 + (len(a.Str())+len(b.Str()))/64)
-		if order := rank[a.Str()] - rank[b.Str()]; order != 0 {
+		r.c.Steps(4 + (len(a.Bytes())+len(b.Bytes()))/64)
+		if order := rank[string(a.Bytes())] - rank[string(b.Bytes())]; order != 0 {
 			return order
 		}
 		return bytes.Compare(a.Bytes(), b.Bytes())

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var seeds = flag.Int("seeds", 3, "how many sequences TestAgainstModel runs")
@@ -170,7 +171,7 @@ func (w *world) checkStructure() {
 }
 
 func TestAgainstModel(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testseed.Range(*seeds) {
 		w, g := newWorld(t), generator{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
 		root := &node{text: "[]", children: []*node{{text: "[]"}, {text: "{}"}}}
 		w.want("OK", "JSON.SET", "k", "$", root.String())

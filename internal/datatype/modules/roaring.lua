@@ -16,6 +16,7 @@ local CHUNK_SIZE, check, join = store.CHUNK_SIZE, module.check, text.join
 local MAX_REPLY, MAX_RANGE = 100000000, 2 ^ 32 -- integers
 local REPLY_BYTES = 32 -- of memory for each integer in a reply
 local FEW = 2 -- so many changes of a container are faster one by one
+local PER_COMMAND = 1000 -- integers in a command for a replica; unpack takes a few thousand at most
 local NO_KEY, NOT_A_BIT = 'Roaring: key does not exist', ': must be either 0 or 1'
 
 -- A user's type may have had one of these names first. The high version keeps each from opening the other's values.
@@ -105,7 +106,7 @@ end
 -- The functions below declare each command for one width. `command` takes the syntax without the prefix, and with N as the type of an
 -- integer. `split` converts such an argument.
 
-local function declare_bits(command, Type, split)
+local function declare_bits(command, Type, split, prefix)
   command('SETBIT key offset:N value:integer', 'Adds or removes an integer, and returns whether it was there.', {'fast', 'verbatim'},
     function(key, offset, bit)
       local chunk, low = split(offset, 'offset')
@@ -128,7 +129,12 @@ local function declare_bits(command, Type, split)
       local bitmap = Type.open(key)
       if not bitmap then return nil end
       local removed = set_all(bitmap, offsets, false, split, 'offset')
-      return counts and removed or module.OK
+      if not counts then return module.OK end
+      -- redis-roaring refuses COUNT in any other case than upper, so a replica gets the call without it.
+      for i = 1, #offsets, PER_COMMAND do
+        module.replicate(prefix .. 'CLEARBITS', key, unpack(offsets, i, math.min(i + PER_COMMAND - 1, #offsets)))
+      end
+      return removed
     end)
 
   command('CLEAR key', 'Removes all integers, and returns their number.', {'verbatim', 'allow-oom'}, function(key)
@@ -284,7 +290,7 @@ local function declare(prefix, bits, Type, split)
     syntax = prefix .. syntax:gsub(':N', bits == 32 and ':integer' or '')
     module.command{syntax = syntax, summary = summary, flags = flags, errors = errors, callback = callback}
   end
-  declare_bits(command, Type, split)
+  declare_bits(command, Type, split, prefix)
   declare_lists(command, Type, split)
   declare_strings(command, Type)
   declare_ranges(command, Type, split, bits)

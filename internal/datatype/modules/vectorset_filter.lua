@@ -122,6 +122,50 @@ local function is_list(json, name, value)
   return not has_object(json:find('{%s*}') and cjson.decode((json:gsub('{%s*}', EMPTY_OBJECT)))[name] or value)
 end
 
+-- Returns the position of the quote that ends the JSON string at `at`, or nil.
+local function string_end(json, at)
+  at = json:find('["\\]', at + 1)
+  while at and json:sub(at, at) == '\\' do at = json:find('["\\]', at + 2) end
+  return at
+end
+
+-- Returns the text of each member of a JSON object, by name. It follows only quotes, brackets and commas, and stops where they end.
+local function members(json)
+  local texts, depth, name, from = {}, 0, nil, nil
+  local at = json:match('^%s*(){')
+  while at do
+    local mark = json:sub(at, at)
+    if mark == '"' then
+      local stop = string_end(json, at)
+      if not stop then break end
+      if not name then name, from = json:sub(at + 1, stop - 1), json:match('^%s*:()', stop + 1) end
+      at = stop
+    elseif mark == '{' or mark == '[' then
+      depth = depth + 1
+    elseif depth > 1 then
+      if mark ~= ',' then depth = depth - 1 end
+    else
+      if not from then break end
+      texts[name], name, from = texts[name] or json:sub(from, at - 1), nil, nil
+      if mark ~= ',' then break end
+    end
+    at = json:find('[]["{},]', at + 1)
+  end
+  return texts
+end
+
+-- Returns a JSON object with only the named members of one that cjson refuses, so that the others cannot fail a filter. cjson also
+-- refuses half a surrogate pair, which a string that was cut within an emoji has. As in Redis, that escape only loses its backslash.
+local function only(json, names)
+  local texts, kept = members(json), {}
+  for _, name in ipairs(names) do
+    local text = texts[name]
+    if text and not pcall(cjson.decode, text) then text = text:gsub('\\\\', '\\u005c'):gsub('\\(u[dD][89a-fA-F])', '%1') end
+    if text then kept[#kept + 1], texts[name] = '"' .. name .. '":' .. text, nil end
+  end
+  return '{' .. table.concat(kept, ',') .. '}'
+end
+
 -- Returns a function that tests the JSON text of attributes. They fail it if a field that it names is missing, or has an object.
 local function compile(text)
   local p = {text = text, at = 1, tokens = 0, fields = {}}
@@ -129,9 +173,13 @@ local function compile(text)
   expect(p, text:find('^%s*$', p.at))
   return function(json)
     if not json then return false end
-    local _, fields = pcall(cjson.decode, json)
+    local decoded, fields = pcall(cjson.decode, json)
+    if not decoded then
+      json = only(json, names)
+      decoded, fields = pcall(cjson.decode, json)
+    end
     for i = 1, #names do
-      if type(fields) ~= 'table' then return false end
+      if not decoded or type(fields) ~= 'table' then return false end
       local v = fields[names[i]]
       if v == nil or type(v) == 'table' and not is_list(json, names[i], v) then return false end
     end

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testheap"
 )
 
 const testBudget = 1 << 20
@@ -83,16 +85,10 @@ func TestBudgetRefusesAmplification(t *testing.T) {
 func TestPartsOfLongTexts(t *testing.T) {
 	w := budgetWorld(t)
 	for _, part := range []string{"substr(@v,0,1)", `split(@v,"",",")`, `format("%%s",@v)`} {
-		var stats runtime.MemStats
-		heap := func() uint64 {
-			runtime.GC()
-			runtime.ReadMemStats(&stats)
-			return stats.HeapAlloc
-		}
-		before, most, yields := heap(), uint64(0), 0
+		before, most, yields := testheap.Live(), int64(0), 0
 		w.ks.OnRest = func() {
 			if yields++; yields%1000 == 0 {
-				most = max(most, heap())
+				most = max(most, testheap.Live())
 			}
 		}
 		w.play(`FT.AGGREGATE small * APPLY 'format("%s%s",@n,$p)' AS v APPLY '` + part + "' AS v PARAMS 2 p " +

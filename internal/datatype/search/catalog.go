@@ -1,7 +1,3 @@
-// Package search has secondary indexes on hashes and JSON documents, and the FT.* commands. It runs on the command loop.
-//
-// Only definitions are stored. An index's content is a function of the keyspace and the time, except for the keys that
-// the engine has invalidated. A query reindexes those first, so rollback, expiry and replication need no code here.
 package search
 
 import (

@@ -37,6 +37,26 @@ func TestAllMatchesInAggregations(t *testing.T) {
 		FT.AGGREGATE i @t:{y} FILTER '@t == "x"' WITHCURSOR DIALECT 3 -> [[1 [t ["x","y"]]] 0]`)
 }
 
+// Before dialect 3, RediSearch returns a path's first match, also if that is an array. Of a SORTABLE array it has only the first element.
+func TestNumericArraysInAggregations(t *testing.T) {
+	w := newWorld(t)
+	w.play(`FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC $.n[*] AS each NUMERIC $.n AS s NUMERIC SORTABLE $.k AS k TAG
+		JSON.SET plain $ '{"k":"plain","n":8}'
+		FT.AGGREGATE i * LOAD 1 @n -> [1 [n 8]]
+		JSON.SET many $ '{"k":"many","n":[7,8,9]}'
+		JSON.SET one $ '{"k":"one","n":[10]}'
+		FT.AGGREGATE i @k:{many} LOAD 3 @n @each @s -> [1 [n [7,8,9] each 7 s 7]]
+		FT.AGGREGATE i @k:{many} LOAD 3 @n AS m APPLY @m+1 AS x WITHCURSOR -> [[1 [m [7,8,9] x 8]] 0]
+		FT.AGGREGATE i * SORTBY 1 @n -> [3 [n [7,8,9]] [n 8] [n [10]]]
+		FT.AGGREGATE i @k:{many} GROUPBY 1 @n REDUCE SUM 1 @n AS sum -> [1 [n [7,8,9] sum 7]]
+		FT.AGGREGATE i @k:{many} GROUPBY 0 REDUCE TOLIST 1 @n AS l REDUCE FIRST_VALUE 1 @n AS f -> [1 [l [[7,8,9]] f [7,8,9]]]
+		FT.SEARCH i @k:{many} RETURN 1 n -> [1 many [n [7,8,9]]]
+		JSON.SET none $ '{"k":"none","n":[]}'
+		FT.AGGREGATE i @k:{none} LOAD 1 @n -> [1 [n []]]
+		FT.ALTER i SCHEMA ADD $.n AS later NUMERIC
+		FT.AGGREGATE i @k:{many} LOAD 2 @n @later -> [1 [n [7,8,9] later [7,8,9]]]`)
+}
+
 func TestMisspeltProperty(t *testing.T) {
 	w := newWorld(t)
 	w.play("FT.CREATE i SCHEMA t TEXT\nFT.AGGREGATE i * LOAD * SORTBY 1 @extra -> [0]\nHSET a t x extra 1\nHSET b t y")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/fair"
 )
 
 const (
@@ -28,14 +29,16 @@ type cursor struct {
 	bytes    int
 	maxIdle  time.Duration
 	deadline int64 // ns
+	memory   fair.Claim[*cursor]
 
 	withScores bool // each result ends with its score
 }
 
 type cursors struct {
-	byID  map[int]*cursor
-	bytes int
-	sweep int64 // ns; no cursor expires earlier
+	byID   map[int]*cursor
+	bytes  int
+	memory fair.Pool[*cursor] // the same by user. A read makes a cursor the newest
+	sweep  int64              // ns; no cursor expires earlier
 }
 
 // userNamer is a command.Client with a user.
@@ -52,6 +55,7 @@ func (c *call) userName() string {
 func (cs *cursors) set(cur *cursor, results []pairs, bytes int) {
 	if cs.byID[cur.id] == cur {
 		cs.bytes -= cursorSize + cur.bytes
+		cs.memory.Release(&cur.memory)
 		delete(cs.byID, cur.id)
 	}
 	cur.results, cur.bytes = results, bytes
@@ -63,6 +67,8 @@ func (cs *cursors) set(cur *cursor, results []pairs, bytes int) {
 		cs.byID = map[int]*cursor{}
 	}
 	cs.byID[cur.id], cs.bytes, cs.sweep = cur, cs.bytes+cursorSize+bytes, min(cs.sweep, cur.deadline)
+	cur.memory.Item = cur
+	cs.memory.Set(&cur.memory, cur.user, int64(cursorSize+bytes))
 }
 
 // abandon ends a cursor for good. If undo gives it results again, it has expired.
@@ -79,14 +85,19 @@ func (cs *cursors) closeIndex(name string) {
 	}
 }
 
-func (cs *cursors) count(index string) (n int) {
+// ofIndex returns a pool with the cursors of an index.
+func (cs *cursors) ofIndex(index string) *fair.Pool[*cursor] {
+	var pool fair.Pool[*cursor]
 	for _, cur := range cs.byID {
 		if cur.index == index {
-			n++
+			pool.Set(&fair.Claim[*cursor]{Item: cur}, cur.user, 1)
 		}
 	}
-	return n
+	return &pool
 }
+
+// TopCursors returns the n users whose cursors take the most bytes.
+func (cat *Catalog) TopCursors(n int) []fair.Holding { return cat.cursors.memory.Top(n) }
 
 // ExpireCursors frees the cursors that have been idle for too long. now is by command.Env.Nanotime.
 func (cat *Catalog) ExpireCursors(now int64) {
@@ -108,7 +119,7 @@ func (c *call) cursorStatistics() pairs {
 	cs := &c.cat.cursors
 	c.cat.ExpireCursors(c.x.Env.Nanotime())
 	return pairs{"global_idle", len(cs.byID), "global_total", len(cs.byID), "index_capacity", c.cat.setting("INDEX_CURSOR_LIMIT"),
-		"index_total", cs.count(c.ix.name), "global_bytes", cs.bytes}
+		"index_total", int(cs.ofIndex(c.ix.name).Total()), "global_bytes", cs.bytes}
 }
 
 // newCursor reads the options after WITHCURSOR.
@@ -156,9 +167,9 @@ func (c *call) openCursor(cur *cursor, results []pairs, total int) {
 func (c *call) admitCursor(bytes int) {
 	cs, fits := &c.cat.cursors, c.x.Env.Fits
 	switch limit := c.cat.setting("INDEX_CURSOR_LIMIT"); {
-	case cs.count(c.ix.name) >= limit:
+	case !cs.ofIndex(c.ix.name).MakeRoom(c.userName(), 1, int64(limit), cs.abandon):
 		fail("ERR the index has reached INDEX_CURSOR_LIMIT, %d cursors: read them to the end, or use FT.CURSOR DEL", limit)
-	case bytes > c.cat.setting("CURSOR_MAX_MEMORY")-cs.bytes:
+	case !cs.memory.MakeRoom(c.userName(), int64(bytes), int64(c.cat.setting("CURSOR_MAX_MEMORY")), cs.abandon):
 		fail("ERR the cursor needs %d bytes, and others hold %d: that exceeds CURSOR_MAX_MEMORY, so load fewer fields or raise it",
 			bytes, cs.bytes)
 	case fits != nil && !fits(int64(cs.bytes+bytes), int64(bytes)):

@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/geohash"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var seeds = flag.Int("seeds", 3, "runs of TestAgainstFullScan")
@@ -327,7 +328,7 @@ func (m *model) run(t *testing.T, turns int) {
 
 func TestAgainstFullScan(t *testing.T) {
 	byGraph := 0
-	for seed := range *seeds {
+	for seed := range testseed.Range(*seeds) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			m := &model{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), keys: []int{6, 30, 600}[seed%3]}
 			m.run(t, []int{300, 150, 25}[seed%3])

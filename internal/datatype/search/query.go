@@ -212,6 +212,9 @@ func (q *query) loader(name string, typed bool) loader {
 // rowLoader is loader for a pipeline, which both computes with a value and returns it.
 func (q *query) rowLoader(name string) loader {
 	f := q.ix.field(name)
+	if q.dialect < 3 && f != nil && f.hasNumbers() && !f.sortable && q.probeNamed(name) == nil {
+		return q.numericLoader(f)
+	}
 	if !q.ix.json || q.dialect < 3 || q.probeNamed(name) != nil || f == nil && !strings.HasPrefix(name, "$") {
 		return q.loader(name, true)
 	}
@@ -236,6 +239,23 @@ func (q *query) rowLoader(name string) loader {
 			break
 		}
 		return m
+	}
+}
+
+// numericLoader is rowLoader for a NUMERIC field before dialect 3. If the first match of its path is an array, replies have all of it.
+func (q *query) numericLoader(f *field) loader {
+	first := q.loader(f.name, true)
+	return func(d *document) value {
+		if !f.sawArray {
+			return first(d)
+		}
+		found := q.read(d).find(f.path)
+		if len(found) == 0 || found[0].Kind() != jsondoc.Array {
+			return first(d)
+		}
+		text := string(found[0].AppendJSON(nil))
+		q.tick(4*lightStep + len(text))
+		return allMatches{first(d), text}
 	}
 }
 

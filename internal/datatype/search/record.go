@@ -117,6 +117,7 @@ func (r *record) values(dst []string, f *field, e *extraction) (_ []string, pres
 		if v.Kind() != jsondoc.Array || f.kind == vectorField {
 			dst = f.appendJSON(dst, v)
 		} else {
+			f.sawArray = true
 			for _, element := range v.Children() {
 				dst = f.appendJSON(dst, element)
 			}

@@ -55,6 +55,8 @@ type field struct {
 	vector     vectorSpace
 
 	sortable, unnormalized, noStem, noIndex, caseSensitive, suffixes, indexEmpty, indexMissing bool
+
+	sawArray bool // the path has selected an array in some key. Until then, the index has all that a query can load from a NUMERIC field
 }
 
 type fieldFlag struct {

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testheap"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -214,10 +214,7 @@ func TestMemory(t *testing.T) {
 	const n = 20000
 	w := newWorld(t)
 	measure := func() (heap, counted float64) {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc), float64(w.ks.UsedMemory())
+		return float64(testheap.Live()), float64(w.ks.UsedMemory())
 	}
 	w.populate(n)
 	heap0, counted0 := measure()

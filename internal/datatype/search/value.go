@@ -12,8 +12,8 @@ import (
 // A value is nil, a string, a float64, a []value or allMatches. Replies may also contain int, double and pairs.
 type value = any
 
-// allMatches is what a JSON path selects from dialect 3 on. Replies and groups use all matches; computing and sorting use
-// the first.
+// allMatches is what a JSON path selects from dialect 3 on, and before that the array of a NUMERIC field. Replies and groups use all
+// of it; computing and sorting use the first value.
 type allMatches struct {
 	first value
 	text  string // a JSON array

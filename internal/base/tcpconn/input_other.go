@@ -1,0 +1,5 @@
+//go:build !unix
+
+package tcpconn
+
+func hasInput(uintptr) bool { return false }
