@@ -76,7 +76,7 @@ func (vm *interpreter) setVersions(t *lua.Table) {
 
 // singleField returns {field = text(argument)}. It returns an error table unless there is exactly one
 // argument, a string.
-func (vm *interpreter) singleField(c *lua.Call, field lua.Value, text func(string) string) int {
+func (vm *interpreter) singleField(c *lua.Call, field lua.Value, text func(lua.Value) lua.Value) int {
 	if c.N() != 1 || !c.Arg(1).IsString() {
 		if d := vm.stepping(); d != nil {
 			d.logError(textWrongArgs)
@@ -84,12 +84,12 @@ func (vm *interpreter) singleField(c *lua.Call, field lua.Value, text func(strin
 		return c.Return1(vm.errorTable(textWrongArgs))
 	}
 	t := c.NewTable(0, 1)
-	t.Set(vm.state, field, c.NewText(text(c.Arg(1).Str())))
+	t.Set(vm.state, field, text(c.Arg(1)))
 	return c.Return1(lua.TableValue(t))
 }
 
 func (vm *interpreter) statusReply(c *lua.Call) int {
-	return vm.singleField(c, vm.values.ok, func(s string) string { return s })
+	return vm.singleField(c, vm.values.ok, func(v lua.Value) lua.Value { return v })
 }
 
 // errorReply returns {err = message}. The '-' in front of the message is optional.
@@ -97,7 +97,7 @@ func (vm *interpreter) errorReply(c *lua.Call) int {
 	if d := vm.stepping(); d != nil && c.N() == 1 && c.Arg(1).IsString() {
 		d.log("<error> -" + strings.TrimPrefix(c.Arg(1).Str(), "-"))
 	}
-	return vm.singleField(c, vm.values.err, luaarg.WithCode)
+	return vm.singleField(c, vm.values.err, func(v lua.Value) lua.Value { return c.NewText(luaarg.WithCode(v.Str())) })
 }
 
 // hashPiece is how many bytes sha1hex hashes at a time. Other clients may be served between two pieces.

@@ -129,7 +129,7 @@ func (ld *loader) openLibrary(b *library, c *lua.Call) (err error) {
 }
 
 func (ld *loader) loadBundled(b *library, c *lua.Call) error {
-	ld.keepAlive()          // the library's closures and tables outlive a script that loads it
+	ld.state.KeepAlive()    // the library's closures and tables outlive a script that loads it
 	parts := newLibraries() // all that redis.require finds, apart from the Bundle
 	for _, name := range b.needs {
 		if part := b.parts[name]; part != nil {

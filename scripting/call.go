@@ -171,7 +171,7 @@ func (r *Runtime) resolve(c *lua.Call) *command.Spec {
 	if err != nil {
 		return r.container(r.run.argv)
 	}
-	if slot != nil && spec.Parent() == nil && len(spec.Sub) == 0 {
+	if slot != nil && spec.Parent() == nil && len(spec.Sub) == 0 && !name.Temporary() {
 		*slot = &site{name, spec, r.opt.Env.Table.Epoch()}
 	}
 	return spec

@@ -79,8 +79,7 @@ func (e *event) index(c *lua.Call, methods *lua.Table) lua.Value {
 	switch field := name.Str(); {
 	case field == "args" && e.kind == trigger.Timer:
 		if e.table.IsNil() {
-			e.cs.argv = e.cs.fillArgs(e.cs.argv, e.Args)
-			e.table = lua.TableValue(e.cs.argv)
+			e.table = lua.TableValue(c.State().NewArgs(e.Args))
 			c.State().Settle()
 		}
 		return e.table

@@ -55,7 +55,6 @@ func (cs *callbacks) init(vm *interpreter, host callbackHost, libs *libraries, v
 			cs.run.returned = strings.Clone(oneLine(luaarg.WithCode(cs.thrownText(c.Arg(1)))))
 			cs.returned = command.Error(cs.run.returned)
 		}
-		cs.state.ForgetStrings()
 	}
 }
 
@@ -74,7 +73,6 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	}
 	cs.opt.CallbackBegins(c)
 	cs.openEvents()
-	cs.clearArgGlobals()
 	var limit int64
 	if cs.playback == nil {
 		limit = cs.opt.Triggers.MaxRuntime()
@@ -83,6 +81,9 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	u.function, u.nonPreemptible, u.explain, u.callback, u.owned = true, true, e.DryRun, cb, cb.lib
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
+	if !cb.lib.keeps {
+		cs.reuseMemory()
+	}
 	cs.hook(cb.lib.proto)
 	cs.state.Hold()
 	cs.event, cs.returned = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}, nil

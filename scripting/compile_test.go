@@ -27,7 +27,9 @@ end)`
 func compilingWorld(t *testing.T) *world {
 	w := newWorld(t)
 	w.r.SetCompile(lua.CompileLibraries)
-	if status := w.r.Info().Compiler.Status; status != "active" {
+	if status := w.r.Info().Compiler.Status; status == "unsupported_platform" {
+		t.Skip("not applicable: this platform has no compiler")
+	} else if status != "active" {
 		t.Skip("no machine code:", status)
 	}
 	percent := debug.SetGCPercent(-1)

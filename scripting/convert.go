@@ -68,6 +68,10 @@ func (r *Runtime) replyBool(out command.Reply, b bool) {
 // replyTable replies a table. The first special field that it has, such as err or map, decides the type of
 // the reply. A table without one is an array. Fields are read without metamethods.
 func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
+	if !t.HasHashPart() {
+		r.replyArray(out, t, depth)
+		return
+	}
 	n := &r.values
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
@@ -95,7 +99,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	}
 	if v := t.Get(n.verbatim); v.IsTable() {
 		if f, s := v.Table().Get(n.format), v.Table().Get(n.str); f.IsString() && s.IsString() {
-			r.room(len(s.Str()))
+			r.room(len(s.Bytes()))
 			out.Verbatim(f.Str(), s.Str())
 			return
 		}

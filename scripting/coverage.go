@@ -3,6 +3,7 @@ package scripting
 // SCRIPT COVERAGE, an extension.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -10,24 +11,49 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
+// maxCoveredBytes bounds coveredScripts, because an application may put data into the text of its scripts.
+const maxCoveredBytes = 64 << 20
+
+// coveredScripts keeps the coverage of scripts through SCRIPT FLUSH and eviction: test suites often flush between tests.
+type coveredScripts struct {
+	bySHA map[string]*script
+	bytes int
+}
+
+// add covers a script that enters the cache by statement. If it was there before, it gets its previous code back, with the marks.
+func (c *coveredScripts) add(s *script) {
+	if c == nil || s.proto == nil {
+		return
+	}
+	if old := c.bySHA[s.sha]; old != nil {
+		s.proto = old.proto
+		return
+	}
+	byStatement(s.proto, s.source)
+	s.proto.Cover()
+	if c.bytes < maxCoveredBytes {
+		c.bySHA[s.sha] = s
+		c.bytes += int(s.size()) + s.proto.Size()
+	}
+}
+
 // scriptCoverage switches coverage on or off for code that is loaded from now on, or replies for each library and script, by
 // its name or SHA1, which lines have run and which have not.
 //
-// SCRIPT COVERAGE ON | OFF | REPORT
+// STATEMENTS is ON, but counts one-line scripts in the rows of their listings. The report then also has each script's source, and
+// the scripts that have left the cache.
+//
+// SCRIPT COVERAGE ON | STATEMENTS | OFF | REPORT
 func (r *Runtime) scriptCoverage(c *command.Ctx) error {
 	switch {
 	case c.Is(2, "on"):
-		r.covering = true
+		r.covering, r.covered = true, nil
+	case c.Is(2, "statements"):
+		r.covering, r.covered = true, cmp.Or(r.covered, &coveredScripts{bySHA: map[string]*script{}})
 	case c.Is(2, "off"):
-		r.covering = false
+		r.covering, r.covered = false, nil
 	case c.Is(2, "report"):
-		c.Reply.Array(len(r.libs.byName) + len(r.scripts.bySHA))
-		for _, lib := range r.libs.all() {
-			replyCoverage(c.Reply, lib.name, lib.proto)
-		}
-		for _, sha := range slices.Sorted(maps.Keys(r.scripts.bySHA)) {
-			replyCoverage(c.Reply, sha, r.scripts.bySHA[sha].proto)
-		}
+		r.reportCoverage(c)
 		return nil
 	default:
 		return command.ErrSyntax
@@ -36,8 +62,32 @@ func (r *Runtime) scriptCoverage(c *command.Ctx) error {
 	return nil
 }
 
-// replyCoverage replies a name, the lines that have run, and those that have not. A line on which another function begins has
-// run only if that function has, too.
+func (r *Runtime) reportCoverage(c *command.Ctx) {
+	scripts := maps.Clone(r.scripts.bySHA)
+	if r.covered != nil {
+		maps.Copy(scripts, r.covered.bySHA)
+	}
+	withSource := r.covered != nil && allowShow(c) == nil
+	c.Reply.Array(len(r.libs.byName) + len(scripts))
+	for _, lib := range r.libs.all() {
+		c.Reply.Map(3)
+		replyCoverage(c.Reply, lib.name, lib.proto)
+	}
+	for _, sha := range slices.Sorted(maps.Keys(scripts)) {
+		s := scripts[sha]
+		if withSource && r.seesSource(c, s) {
+			c.Reply.Map(4)
+			c.Reply.BulkString("source")
+			c.Reply.BulkString(s.source)
+		} else {
+			c.Reply.Map(3)
+		}
+		replyCoverage(c.Reply, sha, s.proto)
+	}
+}
+
+// replyCoverage replies 3 fields: a name, the lines that have run, and those that have not.
+// A line on which another function begins has run only if that function has, too.
 func replyCoverage(out command.Reply, name string, p *lua.Proto) {
 	lines := map[int]bool{}
 	if p != nil { // a library that was set aside has none
@@ -46,7 +96,6 @@ func replyCoverage(out command.Reply, name string, p *lua.Proto) {
 			lines[line] = ran && (before || !known)
 		}
 	}
-	out.Map(3)
 	out.BulkString("name")
 	out.BulkString(name)
 	for _, kind := range []struct {

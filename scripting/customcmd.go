@@ -188,7 +188,6 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 	if err != nil {
 		return err
 	}
-	r.clearArgGlobals()
 	r.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
 	r.runAs(owner, &cmd.function)
 	r.run.function = true
@@ -238,7 +237,7 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 		return err
 	}
 	if cmd.lib.keeps {
-		r.runOnce()
+		r.runOnce(cmd.lib)
 	}
 	keys, args := cmd.splitArgs(c.Args, refs)
 	frames := u.frames // a calling module's keys and reply rules do not apply here
@@ -251,9 +250,8 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	}()
 	outer := r.enterNested(cmd)
 	native := outer.native
-	r.keepAlive() // the callback may keep values
-	keyTable, argTable := lua.TableValue(r.fillArgs(nil, keys)), lua.TableValue(r.fillArgs(nil, args))
-	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, keyTable, argTable) })
+	a := r.newArgs(keys, args)
+	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, a.keys, a.argv) })
 	results := native.CallMulti(r.state.Global("xpcall"), body, r.errorHandler)
 	ok, v := r.leaveNested(&outer, results)
 	if ok {

@@ -63,6 +63,7 @@ type session struct {
 	dbg         *debugger
 	console     Console
 	sync        bool
+	code        *lua.Proto
 	source      []string // its lines
 	line        int      // about to run
 	step        bool     // stop at the next line
@@ -230,7 +231,7 @@ func (d *session) end() {
 
 // newLine is the line hook, which the VM calls before each new line.
 func (d *session) newLine(c *lua.Call) int {
-	d.line = c.Line()
+	d.line = c.State().CurrentRow()
 	reason := "step over"
 	switch {
 	case d.breakpoint:
@@ -259,7 +260,7 @@ func (d *session) atError(c *lua.Call, err lua.Value) {
 		reason += " (library " + lib.name + ")"
 	}
 	if i := slices.IndexFunc(frames, func(f lua.Frame) bool { return f.Hooked }); i >= 0 {
-		d.line = frames[i].Line
+		d.line = frames[i].Row()
 	}
 	d.pause(c, reason)
 }

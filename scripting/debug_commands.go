@@ -46,6 +46,8 @@ func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
 		d.eval(c, strings.Join(words[1:], " "))
 	case "inspect": // an extension, for evald debug
 		d.inspect(c, strings.Join(words[1:], " "))
+	case "statements": // an extension, for evald debug
+		d.showStatements(c)
 	case "catch": // an extension: Redis's clients expect an error to end the session
 		d.dbg.state.HookErrors(d.atError)
 		d.allDigits = true
@@ -89,7 +91,7 @@ func (d *session) trace(c *lua.Call) {
 			name = "top level"
 		}
 		d.log(how + name + ":")
-		d.logSource(f.Line)
+		d.logSource(f.Row())
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/sha1"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/scripting/lua"
 )
 
 // anyKeys declares the keys of a command that runs a script or function. Its argument numkeys is their
@@ -77,6 +76,7 @@ func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 		}
 		s.sender = r.userOf(c)
 		r.scripts.add(s, true)
+		r.covered.add(s)
 	}
 	return r.runScript(c, s, readOnly)
 }
@@ -125,7 +125,8 @@ func (r *Runtime) runScript(c *command.Ctx, s *script, readOnly bool) error {
 	}
 	n, _ := numkeys(c)
 	r.begin(c, s.sha, s.limits, readOnly, &s.stats, s.profile)
-	r.setArgGlobals(c.Args[3:3+n], c.Args[3+n:])
+	r.reuseMemory()
+	r.setArgGlobals(r.newArgs(c.Args[3:3+n], c.Args[3+n:]))
 	r.hook(s.proto)
 	return r.finish(r.state.Run(s.proto, r.onResult))
 }
@@ -142,25 +143,9 @@ func (vm *interpreter) admit(c *command.Ctx, flags scriptFlags, readOnly bool) e
 	return vm.opt.Env.CheckScript(flags.ofCall(c.Spec.Flags))
 }
 
-// setArgGlobals sets the globals KEYS and ARGV.
-func (vm *interpreter) setArgGlobals(keys, argv [][]byte) {
-	oldKeys, oldArgv := vm.keys, vm.argv
-	vm.keys, vm.argv = vm.fillArgs(oldKeys, keys), vm.fillArgs(oldArgv, argv)
-	if vm.argsGlobal && vm.keys == oldKeys && vm.argv == oldArgv {
-		return // the globals are these tables already
-	}
-	vm.argsGlobal = true
-	vm.state.SetGlobal("KEYS", lua.TableValue(vm.keys))
-	vm.state.SetGlobal("ARGV", lua.TableValue(vm.argv))
-}
-
 // runCallback runs a function of a library and writes its reply. begin has been called.
 func (r *Runtime) runCallback(f *function, keys, args [][]byte) error {
-	r.keys, r.argv = r.fillArgs(r.keys, keys), r.fillArgs(r.argv, args)
-	k, a := lua.TableValue(r.keys), lua.TableValue(r.argv)
-	if f.lib.keeps {
-		r.runOnce()
-		r.keepAlive()
-	}
-	return r.finish(r.state.CallFunction(f.callback, r.onResult, k, a))
+	r.enterLibrary(f.lib)
+	a := r.newArgs(keys, args)
+	return r.finish(r.state.CallFunction(f.callback, r.onResult, a.keys, a.argv))
 }

@@ -144,7 +144,7 @@ func TestRollbackFlagUndoesAFailedScript(t *testing.T) {
 	}
 }
 
-// A script allocates its tables and, for many at once, room for its short strings: nothing else.
+// A short script allocates nothing.
 func TestEvalshaAllocates(t *testing.T) {
 	w := newWorld(t)
 	for _, c := range []struct {
@@ -154,9 +154,9 @@ func TestEvalshaAllocates(t *testing.T) {
 		{"return 1", ":1\r\n", 0},
 		{"redis.call('set','k','v') redis.call('hset','h','f','v') return redis.call('exists','k')", ":1\r\n", 0},
 		{"return redis.call('get','k')", "$1\r\nv\r\n", 0},
-		{"return redis.call('set','k','v')", "+OK\r\n", 1},
+		{"return redis.call('set','k','v')", "+OK\r\n", 0},
 		{"return {redis.call('get','k'), string.format('%.0f', 5), 6}", "*3\r\n$1\r\nv\r\n$1\r\n5\r\n:6\r\n", 0},
-		{"return redis.call('hmget','h','f','g')", "*2\r\n$1\r\nv\r\n$-1\r\n", 1},
+		{"return redis.call('hmget','h','f','g')", "*2\r\n$1\r\nv\r\n$-1\r\n", 0},
 	} {
 		sha := w.do("script", "load", c.script)[5:45]
 		raw := [][]byte{[]byte("evalsha"), []byte(sha), []byte("0")}

@@ -129,7 +129,7 @@ func (r *Runtime) explainScript(c *command.Ctx) (run func() error, err error) {
 	return func() error {
 		r.begin(c, s.sha, s.limits, false, nil, nil)
 		r.run.explain, r.run.effects = true, nil
-		r.setArgGlobals(c.Args[3:3+n], c.Args[3+n:])
+		r.setArgGlobals(r.newArgs(c.Args[3:3+n], c.Args[3+n:]))
 		return r.finish(r.state.Run(s.proto, r.onResult))
 	}, nil
 }
@@ -146,9 +146,11 @@ func (r *Runtime) explainFunction(c *command.Ctx) (run func() error, err error) 
 	if err != nil {
 		return nil, err
 	}
-	owner, _ := r.ownerOf(c, f)
+	owner, err := r.authorize(c, f, n)
+	if err != nil {
+		return nil, err
+	}
 	return func() error {
-		r.clearArgGlobals()
 		r.begin(c, f.name, scriptLimits{flags: f.flags}, false, nil, nil)
 		r.runAs(owner, f)
 		r.run.function, r.run.explain, r.run.effects = true, true, nil

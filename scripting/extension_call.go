@@ -67,14 +67,11 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if err != nil {
 		return err
 	}
-	ms.clearArgGlobals()
 	ms.host.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
 	ms.runAs(owner, &cmd.function)
 	// The loop cannot nest while it serves blocked clients or replays.
 	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
-	if cmd.lib.keeps {
-		ms.runOnce()
-	}
+	ms.enterLibrary(cmd.lib)
 	f := u.frames.Push()
 	ms.state.Hold()
 	err = ms.bind(f, c, cmd)
@@ -161,8 +158,7 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 		}
 	}
 	if cmd.lib.keeps {
-		ms.runOnce()
-		ms.keepAlive()
+		ms.runOnce(cmd.lib)
 	}
 	f := u.frames.Push()
 	if err := ms.bind(f, c, cmd); err != nil {

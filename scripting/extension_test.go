@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestRollbackFunctionEndsTheScriptAndUndoes(t *testing.T) {
@@ -99,9 +98,22 @@ func TestErrorsAreCountedCheaply(t *testing.T) {
 	}
 }
 
+// A busy machine can take the first millisecond away from a run.
+func TestProfileCountsTheFirstLinesOfAStalledRun(t *testing.T) {
+	w, now := newWorld(t), int64(0)
+	w.ctx.Env.Nanotime = func() int64 { now += 2 * measureMost; return now }
+	sha := strings.Fields(w.do("script", "load", "local a = 1\nlocal b = a\nlocal c = b\nreturn c"))[1]
+	w.do("script", "profile", sha, "on")
+	w.do("evalsha", sha, "0")
+	if got := w.do("script", "profile", sha, "report"); strings.Count(got, "runs\r\n:1\r\n") != 1+4 {
+		t.Errorf("the report = %q, want one run of the script and of each of its 4 lines", got)
+	}
+}
+
 // TestProfile: a short run is measured line by line, and a long one is looked at.
 func TestProfile(t *testing.T) {
-	w := newWorld(t)
+	w, now := newWorld(t), int64(0)
+	w.ctx.Env.Nanotime = func() int64 { now += 1000; return now } // lines are counted only during a run's first millisecond
 	profile := func(name string, call ...string) string {
 		t.Helper()
 		if got := w.do("script", "profile", name, "on"); got != "+OK\r\n" {
@@ -117,14 +129,7 @@ func TestProfile(t *testing.T) {
 	}
 	short := "local n = 0\nfor i = 1, 7 do\n  n = n + i\nend\nreturn redis.call('incr', 'n')"
 	sha := w.do("script", "load", short)[5:45]
-	// Lines are counted only during a run's first millisecond, which an emulator or a busy machine can use up.
-	var got string
-	for range 100 {
-		start := time.Now()
-		if got = profile(sha, "evalsha", sha, "0"); time.Since(start) < measureMost {
-			break
-		}
-	}
+	got := profile(sha, "evalsha", sha, "0")
 	for _, want := range []string{"line\r\n:1\r\n$4\r\nruns\r\n:1\r\n", "line\r\n:3\r\n$4\r\nruns\r\n:7\r\n", "line\r\n:5\r\n$4\r\nruns\r\n:1\r\n",
 		"calls\r\n:1\r\n", "*2\r\n$4\r\nincr\r\n:1\r\n"} {
 		if !strings.Contains(got, want) {

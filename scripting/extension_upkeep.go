@@ -31,7 +31,6 @@ func (r *Runtime) beginUpkeep(callback string, lib *library, db *engine.DB, key 
 	c := &command.Ctx{KS: r.opt.KS, Env: r.opt.Env, DB: db, Client: upkeepClient{spec}, Spec: spec, Mode: command.InMulti,
 		Args: [][]byte{[]byte(callback), key}}
 	r.opt.Env.Mark = 0
-	r.clearArgGlobals()
 	r.begin(c, lib.name, limits, false, nil, nil)
 	r.run.function, r.run.nonPreemptible = true, true
 	r.run.once = lib.keeps // so that a handle that the library keeps stays expired

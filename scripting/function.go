@@ -146,11 +146,10 @@ func (r *Runtime) runWithin(c *command.Ctx, readOnly bool, maxRuntime int64) err
 	if err != nil {
 		return err
 	}
-	owner, err := r.ownerOf(c, f)
+	owner, err := r.authorize(c, f, n)
 	if err != nil {
 		return err
 	}
-	r.clearArgGlobals()
 	r.begin(c, f.name, scriptLimits{flags: f.flags, maxRuntime: maxRuntime}, readOnly, f.stats, f.profile)
 	r.runAs(owner, f)
 	r.run.function = true

@@ -20,8 +20,7 @@ type interpreter struct {
 	// Preemption saves and restores these.
 	run        run        // the running script
 	session    *session   // the debug session of the run, or nil
-	keys, argv *lua.Table // of the last run
-	argsGlobal bool       // KEYS and ARGV are set
+	argGlobals scriptArgs // KEYS and ARGV
 
 	resumptions uint64   // counts the ends of preemptions
 	loading     *library // the library whose top-level code is running, or nil
@@ -86,34 +85,35 @@ func (vm *interpreter) thrownText(v lua.Value) string {
 	return "ERR " + luaarg.Cut(luaarg.PlainText(v))
 }
 
-// fillArgs returns a table with the arguments. It reuses old, the table of the last run, if that has the
-// right size.
-func (vm *interpreter) fillArgs(old *lua.Table, args [][]byte) *lua.Table {
-	vm.state.Hold() // too large arguments stop the run when it has begun, not here
-	t := vm.state.ArgTable(old, len(args))
-	for i, a := range args {
-		if !vm.state.Room(len(a)) {
-			vm.state.Exhaust()
-			break
-		}
-		t.SetInt(vm.state, i+1, vm.state.NewString(a))
-	}
-	vm.state.Lift()
-	return t
-}
-
-// clearArgGlobals removes the globals KEYS and ARGV. Functions get the keys and arguments as parameters.
-func (vm *interpreter) clearArgGlobals() {
-	if vm.argsGlobal {
-		vm.argsGlobal = false
-		vm.state.SetGlobal("KEYS", lua.Nil)
-		vm.state.SetGlobal("ARGV", lua.Nil)
+// reuseMemory lets later runs reuse the memory of the run that has just begun. Its code must not keep values: whatever calls into a
+// library that can must call KeepAlive first. The debugger and a replay keep values themselves.
+func (vm *interpreter) reuseMemory() {
+	if vm.session == nil && vm.playback == nil {
+		vm.state.ReuseMemory()
 	}
 }
 
-// keepAlive is called when code gets values that it may keep after the run. No later run reuses the tables
-// and closures of this one then.
-func (vm *interpreter) keepAlive() {
-	vm.keys, vm.argv = nil, nil
-	vm.state.KeepAlive()
+// enterLibrary precedes the arguments of a run of a library's function or command.
+func (vm *interpreter) enterLibrary(lib *library) {
+	if lib.keeps {
+		vm.runOnce(lib)
+	} else {
+		vm.reuseMemory()
+	}
+}
+
+// scriptArgs are the keys and the other arguments of a call, or both nil.
+type scriptArgs struct{ keys, argv lua.Value }
+
+func (vm *interpreter) newArgs(keys, argv [][]byte) scriptArgs {
+	return scriptArgs{lua.TableValue(vm.state.NewArgs(keys)), lua.TableValue(vm.state.NewArgs(argv))}
+}
+
+// setArgGlobals sets the globals KEYS and ARGV. They exist only while a script runs: functions get parameters instead.
+func (vm *interpreter) setArgGlobals(a scriptArgs) {
+	if a != vm.argGlobals {
+		vm.argGlobals = a
+		vm.state.SetInternedGlobal(vm.values.keysName, a.keys)
+		vm.state.SetInternedGlobal(vm.values.argvName, a.argv)
+	}
 }

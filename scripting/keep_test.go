@@ -110,3 +110,53 @@ func TestFcallAllocates(t *testing.T) {
 		}
 	}
 }
+
+// In each run the name of the command lies at the same address.
+func TestCommandNamedByArgument(t *testing.T) {
+	w := newWorld(t)
+	for _, c := range [][2]string{{"incr", ":1\r\n"}, {"decr", ":0\r\n"}, {"pttl", ":-1\r\n"}} {
+		if got := w.do("eval", "return redis.call(ARGV[1], 'k')", "0", c[0]); got != c[1] {
+			t.Errorf("%s = %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+// A new closure must not pass for that of an earlier run.
+func TestMemoOfNewFunction(t *testing.T) {
+	w := newWorld(t)
+	w.do("function", "load", `#!lua name=m
+		local module = redis.register_module{}
+		local T = module.type{name = 'memo', fields = {'n'}}
+		redis.export{T = T}
+		module.command{syntax = 'M.ECHO key text', callback = function(key, text)
+			return T.create(key):memo(function() return text end)
+		end}`)
+	for _, call := range [][]string{{"m.echo", "k"}, {"eval", "return redis.call('m.echo', 'k', ARGV[1])", "0"}} {
+		for _, text := range []string{"a", "b", "c"} {
+			if got, want := w.do(append(call, text)...), "$1\r\n"+text+"\r\n"; got != want {
+				t.Errorf("%q %s = %q, want %q", call, text, got, want)
+			}
+		}
+	}
+}
+
+// The caller of an upgrade callback may be a library that keeps nothing itself.
+func TestUpgradeCallbackKeepsValues(t *testing.T) {
+	w := newWorld(t)
+	deploy := func(version int) {
+		got := w.do("function", "load", "replace", fmt.Sprintf(`#!lua name=m
+			local module, seen = redis.register_module{}, nil
+			redis.export{T = module.type{name = 'acct', fields = {'n'}, version = %d, upgrade = function(v) seen = {'n=' .. v.n} end}}
+			redis.register_function('seen', function() return seen[1] end)`, version))
+		if got[0] == '-' {
+			t.Fatal(got)
+		}
+	}
+	deploy(1)
+	w.do("function", "load", `#!lua name=user
+		local T = redis.require('m').T
+		redis.register_function('add', function(keys) local v = T.open(keys[1]) or T.create(keys[1]) v.n = v.n + 7 return v.n end)`)
+	w.expectReplies("FCALL add 1 k", ":7")
+	deploy(2)
+	w.expectReplies("FCALL add 1 k", ":14", "FCALL add 1 other secret", ":7", "FCALL seen 0", "$3 n=7")
+}

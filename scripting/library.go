@@ -31,6 +31,7 @@ type library struct {
 	counters  []counterName   // of the module
 	exports   lua.Value       // what redis.require returns; nil: nothing
 	keeps     bool            // its functions may keep their arguments after a run
+	guard     *lua.Guard      // tells whether they have; nil unless keeps is set
 	extended  bool            // evald 0.2 could not load it
 	zones     map[string]bool // the time zones that its top level has looked up
 	locals    []local         // of its top level, only in a replay
@@ -57,6 +58,7 @@ type function struct {
 	flagNames         []string
 	callback          lua.Value
 	lib               *library
+	checkKeys         func(user string, keys, args [][]byte) error // for the flag check-keys
 
 	stats   *stats   // those of the library's version
 	profile *profile // nil: off
@@ -111,8 +113,8 @@ func validName(s string) bool {
 // How much CPU time the code of a library may take while it is loaded. One that was accepted before gets more, because
 // this machine may be slower.
 const (
-	loadTimeout   = 500 * time.Millisecond
-	reloadTimeout = 4 * loadTimeout
+	loadTimeout  = 500 * time.Millisecond
+	reloadFactor = 4
 )
 
 var errLoadTimeout = errors.New("ERR FUNCTION LOAD timeout")
@@ -127,13 +129,14 @@ type loadLimits struct {
 
 // limits returns the limits for a new library.
 func (ld *loader) limits() loadLimits {
-	return loadLimits{cpu: loadTimeout, memory: ld.settings.MaxMemory, source: ld.settings.MaxSource}
+	cpu := cmp.Or(time.Duration(ld.settings.MaxLoad), loadTimeout)
+	return loadLimits{cpu: cpu, memory: ld.settings.MaxMemory, source: ld.settings.MaxSource}
 }
 
 // accepted returns the limits for a library that was accepted earlier. It loads again even if the settings
 // are lower now.
 func (l loadLimits) accepted() loadLimits {
-	l.cpu, l.source = reloadTimeout, anySource
+	l.cpu, l.source = reloadFactor*l.cpu, anySource
 	if l.memory != 0 {
 		l.memory = max(l.memory, DefaultLimits().MaxMemory)
 	}
@@ -147,7 +150,6 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if err != nil {
 		return lib, err
 	}
-	ld.clearArgGlobals() // functions that other libraries export would see them
 	ld.loading, ld.resolving = lib, libs
 	defer func() { ld.loading, ld.resolving, lib.names = nil, nil, nil }()
 	afford := ld.afford
@@ -173,7 +175,7 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if e := ld.state.RunIn(ld.loadEnv, lib.proto, loaded); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + ld.errorMessage(e)))
 	}
-	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode()); err != nil {
+	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode(), ld.compileKeyChecks(lib)); err != nil {
 		return lib, err
 	}
 	if len(lib.functions)+len(lib.commands)+len(lib.callbacks) == 0 && lib.exports.IsNil() && lib.module == nil {
@@ -229,15 +231,18 @@ func (ld *loader) adopt(libs *libraries, lib *library) {
 	} else if len(lib.callbacks) > 0 {
 		ld.freeze(libs, lib, roots, lib.needs)
 	}
+	var inherited []*lua.Guard
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {
-			roots = append(roots, other.exports)
+			roots, inherited = append(roots, other.exports), append(inherited, other.guard)
 		}
 	}
 	if lib.exports.IsTable() {
 		ld.state.Protect(lib.exports.Table())
 	}
-	lib.keeps = ld.state.Adopt(ld.loadEnv, roots...)
+	if lib.keeps = ld.state.Adopt(ld.loadEnv, roots...); lib.keeps {
+		lib.guard = ld.state.Guard(ld.useLuaState, inherited, roots...)
+	}
 }
 
 // freeze makes the tables of a library that runs as its owner read-only, because no rollback could undo a change of them. The

@@ -33,11 +33,7 @@ func (r *Runtime) deliver(c *lua.Call) {
 		o.buf = w.Buffer()
 		o.from = len(*o.buf)
 	}
-	v := c.Arg(1)
-	r.reply(r.run.out, v, 0)
-	if !v.IsTable() { // the text of an error is kept
-		r.state.ForgetStrings()
-	}
+	r.reply(r.run.out, c.Arg(1), 0)
 }
 
 // room makes room for a value of n bytes, so that the value can be written in one go. It stops the run if the

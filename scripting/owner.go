@@ -32,6 +32,14 @@ func (lib *library) ownerFunctions() (names []string) {
 	return names
 }
 
+// OwnedLibrary returns the library whose owner's permissions the running code has, or "".
+func (r *Runtime) OwnedLibrary() string {
+	if !r.run.active || r.run.owned == nil {
+		return ""
+	}
+	return r.run.owned.name
+}
+
 // RunsAsOwner implements trigger.Code.
 func (cs *callbacks) RunsAsOwner(library string) bool {
 	lib := cs.libs.byName[library]
@@ -93,6 +101,9 @@ func (vm *interpreter) runAs(owner string, f *function) {
 	if f.flags&flagOwner != 0 {
 		vm.run.script.Owner, vm.run.owned = owner, f.lib
 		vm.state.RefuseCompiling("a function that runs as its owner cannot compile code")
+		if vm.opt.RunsAs != nil {
+			vm.opt.RunsAs(owner)
+		}
 	}
 }
 
@@ -120,14 +131,15 @@ func (vm *interpreter) checkInspection(c *command.Ctx, f *function) error {
 }
 
 // hidesError reports whether the caller must not see the text of the error that ends the run. Code words its own error replies for
-// the caller. A runtime error, or the error of a command, may quote anything that the owner has read.
+// the caller. A runtime error, or the error of a command, may quote anything that the owner has read. So may that of a bundled function,
+// which package scripts marks with a field.
 func (vm *interpreter) hidesError(e *lua.Error) bool {
 	u := &vm.run
 	if u.script.Owner == "" || e.Stop != nil {
 		return false
 	}
 	t := e.Value.Table()
-	if t != nil && t != u.raised && t.Get(vm.values.ignore).IsNil() {
+	if t != nil && t != u.raised && t.Get(vm.values.ignore).IsNil() && t.GetStr("bundled").IsNil() {
 		return false
 	}
 	return !vm.seesOwner(u.caller, u.script.Owner)

@@ -100,6 +100,9 @@ func (ld *loader) loadPlain(source string) error {
 		if f.flags&flagRollback != 0 {
 			return fmt.Errorf("%s has the flag 'rollback'", f.name)
 		}
+		if f.flags&flagCheckKeys != 0 {
+			return fmt.Errorf("%s has the flag 'check-keys'", f.name)
+		}
 		if f.flags&flagOwner != 0 {
 			return fmt.Errorf("%s has the flag 'run-as-owner'", f.name)
 		}

@@ -63,9 +63,7 @@ type suspendedRun struct {
 	lua        lua.Suspended
 	run        run
 	spare      run // for the runs during the suspension, which reuse its buffers
-	keys, argv *lua.Table
-	argsGlobal bool
-	globals    [2]lua.Value // KEYS and ARGV
+	argGlobals scriptArgs
 	session    *session
 	at         int64 // ns
 	away       int64 // Env.Away at that time
@@ -164,12 +162,10 @@ func (r *Runtime) suspend(now int64) {
 	r.numSuspended++
 	r.state.Suspend(&a.lua)
 	a.away = r.opt.Env.Away
-	a.at, a.keys, a.argv, a.argsGlobal = now, r.keys, r.argv, r.argsGlobal
-	a.globals = [2]lua.Value{r.state.Global("KEYS"), r.state.Global("ARGV")}
+	a.at, a.argGlobals = now, r.argGlobals
 	a.run, r.run = r.run, a.spare
 	a.session, r.session = r.session, nil
-	r.keys, r.argv, r.argsGlobal = nil, nil, true
-	r.clearArgGlobals()
+	r.setArgGlobals(scriptArgs{})
 }
 
 // resume restores the script that was suspended last.
@@ -181,10 +177,8 @@ func (r *Runtime) resume() {
 	a.spare, r.run = r.run, a.run
 	a.run = run{}
 	r.session, a.session = a.session, nil
-	r.keys, r.argv, r.argsGlobal = a.keys, a.argv, a.argsGlobal
-	r.state.SetGlobal("KEYS", a.globals[0])
-	r.state.SetGlobal("ARGV", a.globals[1])
-	a.keys, a.argv, a.globals = nil, nil, [2]lua.Value{}
+	r.setArgGlobals(a.argGlobals)
+	a.argGlobals = scriptArgs{}
 	away := r.opt.Env.Nanotime() - a.at
 	r.run.started += away
 	r.run.pause = away
@@ -214,12 +208,23 @@ func (r *Runtime) SlowMustWait() bool {
 // runOnce marks the running function as one that cannot be rolled back, because its library keeps state in Lua. It panics with
 // Conflict if a unit is suspended. The function itself can be preempted: no other run sees its state half changed, because
 // every function of that library calls runOnce too.
-func (vm *interpreter) runOnce() {
+func (vm *interpreter) runOnce(lib *library) {
 	if vm.opt.KS.HasSuspended() {
 		panic(engine.Conflict{})
 	}
+	vm.state.KeepAlive()
 	vm.run.once = true
 	vm.opt.KS.RunOnce()
+	if lib.guard.Broken() {
+		vm.useLuaState()
+	}
+}
+
+// useLuaState makes the reply wait for the commits on which the variables of libraries may depend.
+func (vm *interpreter) useLuaState() {
+	if vm.opt.KS != nil {
+		vm.opt.KS.UseOutsideState()
+	}
 }
 
 // longest returns the running or suspended script that has taken the most time.

@@ -34,6 +34,7 @@ type lineProfile struct {
 
 const (
 	measureMost  = 1_000_000 // ns of a run
+	measureLeast = 16        // lines are counted in any case, because a busy machine can take that time away from a run
 	measureRest  = 10        // times as long as a run took, the next ones are not measured
 	profileSlice = 100       // steps between two looks at a long run
 )
@@ -83,11 +84,12 @@ func (m *measurement) pass(line int, now int64) {
 func (vm *interpreter) measureLines(p *lua.Proto) {
 	u := &vm.run
 	u.measured.code = p
+	counted := 0
 	vm.state.HookLines(p, func(c *lua.Call) int {
 		now := vm.opt.Env.Nanotime()
-		u.measured.pass(c.Line(), now)
+		u.measured.pass(vm.state.CurrentRow(), now)
 		u.measured.line(u.measured.at).runs++
-		if now-u.began > measureMost {
+		if counted++; counted >= measureLeast && now-u.began > measureMost {
 			u.measured.cutAt = now
 			vm.state.UnhookLines()
 			u.slice = profileSlice
@@ -121,7 +123,7 @@ func (vm *interpreter) endMeasurement() {
 // has returned into the middle of that line.
 func (vm *interpreter) profileCall(spec *command.Spec, before int64) {
 	m, now := &vm.run.measured, vm.opt.Env.Nanotime()
-	m.at = vm.state.CurrentLine()
+	m.at = vm.state.CurrentRow()
 	m.pass(m.at, now)
 	l := m.line(m.at)
 	l.calls++
@@ -131,12 +133,15 @@ func (vm *interpreter) profileCall(spec *command.Spec, before int64) {
 
 // scriptProfile switches the profile of a script, function or command of a library on or off, or replies it.
 //
-// SCRIPT PROFILE name ON | OFF | REPORT
+// STATEMENTS is ON, but counts a one-line script in the rows of its listing. It replies the listing, or null for a function.
+//
+// SCRIPT PROFILE name ON | STATEMENTS | OFF | REPORT
 func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var slot **profile
 	var code *lua.Proto
 	var err error
-	if s := r.scriptCalled(c.Args[2]); s != nil {
+	s := r.scriptCalled(c.Args[2])
+	if s != nil {
 		slot, code = &s.profile, s.proto
 	} else if f := r.loader.measured(c.Args[2]); f != nil {
 		slot, code, err = &f.profile, f.lib.proto, r.checkInspection(c, f)
@@ -150,6 +155,21 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 		return err
 	case c.Is(3, "on"):
 		*slot = newProfile()
+		if code != nil {
+			code.SetListing(code)
+		}
+	case c.Is(3, "statements"):
+		if s == nil {
+			c.Reply.Nil()
+		} else if err := allowShow(c); err != nil {
+			return err
+		} else if r.seesSource(c, s) {
+			c.Reply.BulkString(byStatement(code, s.source))
+		} else {
+			return errHiddenScript
+		}
+		*slot = newProfile()
+		return nil
 	case c.Is(3, "off"):
 		*slot = nil
 	case c.Is(3, "report"):

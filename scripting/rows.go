@@ -134,6 +134,17 @@ func (r *Runtime) Changed() {
 	})
 }
 
+// ForgetState loads the libraries again that can keep state in Lua. No rollback reaches that state, so it may stem from writes that were
+// discarded. No script may be running or suspended.
+func (r *Runtime) ForgetState() {
+	for _, lib := range r.libs.byName {
+		if lib.keeps {
+			(*librarySource)(r).SetRow([]byte(string(libraryRows)+lib.name), []byte(lib.source))
+		}
+	}
+	r.Changed()
+}
+
 // SetAside is a stored script or library that the server's start could not load.
 type SetAside struct {
 	Kind, Name string // "script" and its SHA1, or "library" and its name

@@ -156,7 +156,7 @@ func (r *Runtime) slice() error {
 	r.opt.Env.Mark = 0
 	now := r.opt.Env.Nanotime()
 	if u.measured.profile != nil && u.slice > 1 {
-		u.measured.pass(r.state.CurrentLine(), now)
+		u.measured.pass(r.state.CurrentRow(), now)
 	}
 	ms := (now - u.started) / 1e6
 	if d := r.session; d != nil && r.Limits.BusyAfter > 0 && ms >= r.Limits.BusyAfter {
@@ -228,6 +228,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	if r.session != nil {
 		r.state.UnhookLines()
 	}
+	r.setArgGlobals(scriptArgs{})
 	r.endMeasurement()
 	if u.callback == nil { // runEvent has yet to read it
 		u.meter.Stop()
@@ -286,9 +287,7 @@ func (r *Runtime) Abort() {
 	r.run.meter.Stop()
 	r.run = run{}
 	r.loading, r.loader.resolving = nil, nil
-	r.keys, r.argv = nil, nil
-	r.argsGlobal = true
-	r.clearArgGlobals()
+	r.setArgGlobals(scriptArgs{})
 }
 
 // settle keeps or undoes the changes of the run.
@@ -363,6 +362,7 @@ func oneLine(s string) string {
 // hook makes the debug session or the profile, if there is one, hear of the lines of p.
 func (vm *interpreter) hook(p *lua.Proto) {
 	if d := vm.session; d != nil {
+		d.code = p
 		vm.state.HookLines(p, d.newLine)
 	} else if vm.run.measured.profile != nil {
 		vm.measureLines(p)

@@ -1,8 +1,3 @@
-// Package scripting runs Lua scripts and functions. It has the commands EVAL, SCRIPT, FUNCTION and FCALL with
-// their relatives, and the redis API that scripts call. Everything runs on the command loop. A long script is
-// preempted, so that other clients are served (preempt.go).
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package scripting
 
 import (
@@ -39,6 +34,9 @@ type Options struct {
 	Ran func(waits *delay.Stats, began, nanos int64)
 	// Caller describes a client for SCRIPT ERRORS. It may be nil.
 	Caller func(c command.Client) (user, addr, name string)
+	// KeyChecks returns a check of the calls of each named function of a library, for the flag check-keys. If it is nil, such functions
+	// load but do not run.
+	KeyChecks func(source string, functions []string) ([]func(user string, keys, args [][]byte) error, error)
 	// Zones has the time zone data. nil stands for the built-in data.
 	Zones *calendar.Active
 	// Version is REDIS_VERSION, Redis's level of compatibility, such as "7.4.2".
@@ -83,6 +81,8 @@ type Options struct {
 	Triggers       *trigger.Dispatcher
 	CallbackBegins func(c *command.Ctx)
 	CallbackEnded  func(c *command.Ctx, nanos int64)
+	// RunsAs, if set, is called when a function or command begins to run with the permissions of its library's owner.
+	RunsAs func(owner string)
 }
 
 // Limits are the settings that CONFIG SET changes.
@@ -97,6 +97,7 @@ type Limits struct {
 	Versions   int   // function-versions: earlier versions that are kept of each library
 	Concurrent bool  // script-concurrency: a long script can be preempted
 	AsideAfter int64 // a script is preempted after this many ns; only tests change it
+	MaxLoad    int64 // ns of CPU time for a new library's top level; 0: the default. Only tests change it
 }
 
 // DefaultLimits returns the limits of a new Runtime. A server replaces them with those of its configuration, which by
@@ -129,8 +130,9 @@ type Runtime struct {
 	libs         *libraries // the loader's
 	refs         []command.KeyRef
 	suspended    []*suspendedRun
-	numSuspended int  // how many of suspended are in use
-	covering     bool // SCRIPT COVERAGE is on
+	numSuspended int             // how many of suspended are in use
+	covering     bool            // SCRIPT COVERAGE is on
+	covered      *coveredScripts // nil unless it is by statement
 	busiest      busiest
 	viewer       viewer
 
@@ -183,10 +185,13 @@ func New(o Options) *Runtime {
 // replyStrings are the field names of reply tables, as Lua strings that are made once.
 type replyStrings struct {
 	err, ok, okText, ignore, double, bigNumber, verbatim, str, format, mapField, set lua.Value
+
+	keysName, argvName lua.Value // of the globals
 }
 
 func (v *replyStrings) intern(s *lua.State) {
 	v.err, v.ok, v.okText = s.Intern("err"), s.Intern("ok"), s.Intern("OK")
+	v.keysName, v.argvName = s.Intern("KEYS"), s.Intern("ARGV")
 	v.ignore = s.Intern("ignore_error_stats_update")
 	v.double, v.bigNumber, v.verbatim = s.Intern("double"), s.Intern("big_number"), s.Intern("verbatim_string")
 	v.str, v.format, v.mapField, v.set = s.Intern("string"), s.Intern("format"), s.Intern("map"), s.Intern("set")

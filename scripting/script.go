@@ -46,7 +46,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
 		{Name: "coverage", Arity: 3, Since: "extension", Do: r.scriptCoverage,
 			Flags:      command.NoScript,
-			Syntax:     "<ON | OFF | REPORT>",
+			Syntax:     "<ON | STATEMENTS | OFF | REPORT>",
 			Summary:    "Records or returns line coverage for code loaded after it is enabled.",
 			Complexity: "O(N) with N being the number of lines"},
 		{Name: "deploy", Arity: -4, Since: "extension", Do: r.scriptDeploy, Placement: command.OnCatalog,
@@ -65,7 +65,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Complexity: "O(N) with N being the number of cached scripts"},
 		{Name: "profile", Arity: 4, Since: "extension", Do: r.scriptProfile,
 			Flags:      command.NoScript,
-			Syntax:     "<sha1 | function> <ON | OFF | REPORT>",
+			Syntax:     "<sha1 | function> <ON | STATEMENTS | OFF | REPORT>",
 			Summary:    "Enables or disables profiling of a script or function, or returns its line profile.",
 			Complexity: "O(1)"},
 		{Name: "stats", Arity: -2, Since: "extension", Do: r.scriptStats,
@@ -102,6 +102,7 @@ func (r *Runtime) keepScript(s *script) {
 	if known := r.scripts.bySHA[s.sha]; known == nil {
 		r.touchScript(s.sha)
 		r.scripts.add(s, false)
+		r.covered.add(s)
 		r.tellLoaded(s.sha, s.source)
 	} else if r.scripts.pin(known) {
 		r.touchScript(s.sha)
@@ -138,9 +139,11 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 	return nil
 }
 
+const errHiddenScript command.Error = "NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys"
+
 func (r *Runtime) scriptShow(c *command.Ctx) error {
 	if s := r.scriptCalled(c.Args[2]); s != nil && !r.seesSource(c, s) {
-		return command.Error("NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys")
+		return errHiddenScript
 	} else if s != nil {
 		c.Reply.BulkString(s.source)
 	} else if f := r.loader.measured(c.Args[2]); f != nil {
@@ -183,14 +186,14 @@ func scriptHelp(c *command.Ctx) error {
 		"KILL", "    Kill the currently executing Lua script.",
 		"LOAD <script>", "    Load a script into the scripts cache without executing it.",
 		"evald extensions:",
-		"COVERAGE (ON|OFF|REPORT)", "    Record or return line coverage for code loaded from now on.",
+		"COVERAGE (ON|STATEMENTS|OFF|REPORT)", "    Record or return line coverage for code loaded from now on.",
 		"DEPLOY <name> <script> [<name> <script> ...]", "    Load scripts and name them. The name then works in place of <sha1> below.",
 		"ERRORS [<sha1>|<function>] [RESET]", "    Return or clear the log of failed runs.",
 		"EXPLAIN <script>|<sha1>|<function> <numkeys> [<key> ...] [<arg> ...]",
 		"    Run it and roll back. Return its result and the write commands that it called.",
 		"KILL FORCE", "    Kill the currently executing Lua script even if it has written, and undo its writes.",
 		"LIST", "    List the cached scripts with their names and purposes.",
-		"PROFILE <sha1>|<function> (ON|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
+		"PROFILE <sha1>|<function> (ON|STATEMENTS|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
 		"RECORD <sha1>|<function> (ON|OFF|STATUS)", "    Record the inputs of failed runs.",
 		"RECORDING <id>", "    Return the recording of an entry of ERRORS, for evald replay.",
 		"SHOW <sha1>", "    Return the source of a script.",

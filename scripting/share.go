@@ -79,9 +79,8 @@ func (ld *loader) require(c *lua.Call) int {
 		ld.throw(c, err.Error())
 	}
 	if lib.keeps && ld.run.active {
-		ld.runOnce()
+		ld.runOnce(lib)
 	}
-	ld.keepAlive() // the library's functions may keep their arguments
 	return c.Return1(lib.exports)
 }
 

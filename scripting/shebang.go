@@ -12,7 +12,7 @@ import (
 )
 
 // scriptFlags are the flags that a script or function declares.
-type scriptFlags uint8
+type scriptFlags uint16
 
 const (
 	flagNoWrites scriptFlags = 1 << iota
@@ -20,14 +20,15 @@ const (
 	flagAllowStale
 	flagNoCluster
 	flagCrossSlot
-	flagRollback // extension: an error undoes everything
-	flagOwner    // extension: a function runs as its library's owner, see owner.go
-	flagCompat   // no shebang: each call of the script is checked by itself
+	flagRollback  // extension: an error undoes everything
+	flagOwner     // extension: a function runs as its library's owner, see owner.go
+	flagCompat    // no shebang: each call of the script is checked by itself
+	flagCheckKeys // extension: the keys must be those of the templates, see keycheck.go
 )
 
 var flagNames = map[string]scriptFlags{
 	"no-writes": flagNoWrites, "allow-oom": flagAllowOOM, "allow-stale": flagAllowStale, "no-cluster": flagNoCluster,
-	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback, "run-as-owner": flagOwner,
+	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback, "run-as-owner": flagOwner, "check-keys": flagCheckKeys,
 	// Hints of Upstash and Dragonfly. Each permits something that evald always allows, or never needs.
 	"allow-key-locking": 0, "allow-undeclared-keys": 0, "disable-atomicity": 0,
 }
@@ -180,7 +181,7 @@ func parseScript(src string) (l scriptLimits, body string, err error) {
 		}
 		for _, name := range strings.Split(o.value, ",") {
 			f, known := flagNames[name]
-			if !known || f == flagOwner {
+			if !known || f == flagOwner || f == flagCheckKeys {
 				return l, "", command.Error("ERR Unexpected flag in script shebang: " + name)
 			}
 			l.flags |= f

@@ -60,6 +60,7 @@ func Rules() map[string]string {
 		"key-slot":      "key templates of one function that can be in different slots",
 		"key-overlap":   "key templates in which an argument can name another template's key",
 		"key-encoding":  "key templates that percent-encode a name which the client packages or other templates do not",
+		"owner-keys":    "functions that run as their owner without the flag check-keys",
 		"header":        "keys and arguments missing from the function's header",
 		"header-syntax": "headers that the other tools cannot read",
 		mismatch:        "defaults, fractions and 64-bit integers that a header promises and the code does not deliver",
@@ -71,17 +72,30 @@ func Rules() map[string]string {
 		"rollback":      "errors that are returned after a write, which the flag rollback does not undo",
 		extension:       "features that Redis 7.0 lacks",
 		"forward":       "replies of redis.call that a module's command returns, which changes them",
+		"unpack":        "unpack of a reply or of arguments without a limit",
+		"missing":       "arithmetic, concatenation and ordering on a reply that may be missing",
+		"nil-element":   "elements of HMGET, MGET and ZMSCORE compared with nil",
+		"status":        "status replies compared with a string",
+		"no-return":     "error and status replies that are built but not returned",
+		"key-prefix":    "undeclared keys that start with an argument and end with a computed value",
 		"ignore":        "ignore comments that name an unknown rule",
 	}
 }
 
 // Severity returns a rule's default severity: "error" or "warning".
 func Severity(rule string) string {
-	warnings := []string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap", "key-encoding"}
-	if slices.Contains(warnings, rule) {
+	warnings := []string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap", "key-encoding",
+		"unused"}
+	if slices.Contains(warnings, rule) || Advisory(rule) {
 		return "warning"
 	}
 	return "error"
+}
+
+// Advisory reports whether a rule stays a warning in a strict check. Every rule added after 0.5.0 does, so that an upgrade fails no
+// project's check.
+func Advisory(rule string) bool {
+	return slices.Contains([]string{"owner-keys", "unpack", "missing", "nil-element", "status", "no-return", "key-prefix"}, rule)
 }
 
 // Kind says how a source is run. It decides which names exist.
@@ -140,7 +154,7 @@ func New(commands *command.Table) *Checker {
 		}
 	})
 	for name := range types.Names() {
-		if _, _, field := strings.Cut(name, "."); field {
+		if _, _, field := strings.Cut(name, "."); field && !strings.HasSuffix(name, "subscribe") { // only tests can subscribe
 			c.fields[name] = true
 			c.fields[strings.Replace(name, "redis.", "server.", 1)] = true
 		}
@@ -164,6 +178,7 @@ type unit struct {
 	members   map[member][]syntax.Expr
 	named     map[any]bool         // keys and extensions that were reported, or need not be
 	uncalled  map[syntax.Node]bool // see markUncalled
+	redundant map[syntax.Node]bool // see markRedundant
 	meant     map[string]bool      // variables whose names were probably misspelt elsewhere
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding
@@ -221,7 +236,10 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.indexes()
 	u.conditions()
 	u.flags()
+	u.uncheckedKeys()
 	u.rollbacks()
+	u.replies()
+	u.unpacks()
 	slices.SortStableFunc(u.findings, func(a, b Finding) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })
 	return u.findings
 }
@@ -230,7 +248,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 func (u *unit) report(place int, rule, text string) {
 	line := sort.SearchInts(u.lines, place+1)
 	for _, ignored := range [][]string{u.ignored[line], u.ignoredIn[u.lineMap.At(line).File]} {
-		if slices.Contains(ignored, rule) || slices.Contains(ignored, "all") {
+		if slices.Contains(ignored, rule) || slices.Contains(ignored, "all") || rule == "key-prefix" && slices.Contains(ignored, "keys") {
 			return
 		}
 	}

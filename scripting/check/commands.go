@@ -166,6 +166,25 @@ func (u *unit) since(call *syntax.Call, spec *command.Spec, shown string) {
 	}
 }
 
+// reportedPrefix marks, in unit.named, the identity of an argument that keyPrefix has reported.
+type reportedPrefix string
+
+// keyPrefix reports a key such as ARGV[1] .. id, once for each prefix.
+func (u *unit) keyPrefix(key syntax.Expr, where string) {
+	for e := key; ; {
+		b, ok := syntax.Follow(e).(*syntax.Binary)
+		if !ok || b.Op != ".." {
+			return
+		}
+		e = syntax.Follow(b.X)
+		if index, ok := e.(*syntax.Index); ok && u.origin(index) == argument && !u.named[reportedPrefix(identity(e))] {
+			u.named[reportedPrefix(identity(e))] = true
+			u.report(key.Pos(), "key-prefix", "this key is built from an argument, so it is not among "+where+
+				": with shards, the prefix needs the hash tag of a declared key")
+		}
+	}
+}
+
 // keys checks that the keys of a command come from the caller. Only the first n arguments stand in the source.
 func (u *unit) keys(call *syntax.Call, spec *command.Spec, args [][]byte, n int) {
 	refs, ok := spec.KeyRefs(nil, args)
@@ -187,6 +206,10 @@ func (u *unit) keys(call *syntax.Call, spec *command.Spec, args [][]byte, n int)
 			how = "this key is not among %s: let the caller pass it"
 		case argument:
 			how = "this key is built from an argument: let the caller pass it among %s"
+		case unknown:
+			if !u.uncalled[call] {
+				u.keyPrefix(key, where)
+			}
 		}
 		if written := u.written(key); how != "" && !u.named[written] && !u.uncalled[call] {
 			u.named[written] = true // once for each key

@@ -13,13 +13,14 @@ func (u *unit) comparisons() {
 	if u.kind == Test {
 		return
 	}
+	u.markRedundant()
 	resp3 := strings.Contains(u.source, "setresp") // then a missing key is nil
 	careful := map[syntax.Node]bool{}              // comparisons beside which the same value is compared with false
 	chained := map[syntax.Node]bool{}              // inner nodes of a chain of and, or of or
 	redundant := map[syntax.Node]bool{}            // see bothForms
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		b, ok := n.(*syntax.Binary)
-		if !ok || careful[b] || redundant[b] {
+		if !ok || careful[b] || redundant[b] || u.redundant[b] {
 			return !u.full()
 		}
 		switch b.Op {
@@ -34,6 +35,48 @@ func (u *unit) comparisons() {
 		}
 		return true
 	})
+}
+
+// markRedundant finds the comparisons with nil in conditions that also test the same value for false: v == nil or not v.
+func (u *unit) markRedundant() {
+	u.redundant = map[syntax.Node]bool{}
+	seen := map[syntax.Node]bool{}
+	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
+		if b, ok := n.(*syntax.Binary); ok && !seen[b] && (b.Op == "and" || b.Op == "or") {
+			withNil, withFalse := falsyTests(b, seen)
+			for comparison, subject := range withNil {
+				u.redundant[comparison] = withFalse[subject]
+			}
+		}
+		return true
+	})
+}
+
+// falsyTests returns the identities of the values that a condition tests for nil and for false. It adds its parts to seen.
+func falsyTests(condition syntax.Expr, seen map[syntax.Node]bool) (withNil map[syntax.Node]string, withFalse map[string]bool) {
+	withNil, withFalse = map[syntax.Node]string{}, map[string]bool{}
+	syntax.Walk(condition, func(n syntax.Node) bool {
+		seen[n] = true
+		switch n := n.(type) {
+		case *syntax.Paren:
+			return true
+		case *syntax.Unary:
+			if n.Op == "not" {
+				withFalse[identity(n.X)] = true
+			}
+		case *syntax.Binary:
+			for _, sides := range [][2]syntax.Expr{{n.X, n.Y}, {n.Y, n.X}} {
+				if n.Op == "and" || isLiteral(sides[1], "false") {
+					withFalse[identity(sides[0])] = true
+				} else if n.Op != "or" && isLiteral(sides[1], "nil") {
+					withNil[n] = identity(sides[0])
+				}
+			}
+			return n.Op == "and" || n.Op == "or"
+		}
+		return false
+	})
+	return withNil, withFalse
 }
 
 // comparesFalse reports whether an expression is x == false or x ~= false.

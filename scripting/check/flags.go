@@ -52,6 +52,8 @@ func (u *unit) flag(place int, name string, more []string) {
 		u.report(place, "flag", "there is no flag '"+name+"'"+similar(name, known))
 	case name == "run-as-owner" && u.kind == Script:
 		u.report(place, "flag", "a script has no owner: the flag 'run-as-owner' is for the functions and commands of a library")
+	case name == "check-keys" && u.kind == Script:
+		u.report(place, "flag", "the flag 'check-keys' is only for the functions of a library")
 	case more == nil && !strings.Contains(redisFlags, " "+name+" "):
 		u.extension(place, "Redis has no flag "+name)
 	}

@@ -52,7 +52,7 @@ func TestLuaBench(t *testing.T) {
 	ballast := make([]byte, 64<<20)
 	defer runtime.KeepAlive(ballast)
 	var report strings.Builder
-	fmt.Fprintf(&report, "| script | evald us | Redis us | gopher-lua us | Redis/evald |\n|---|---|---|---|---|\n")
+	fmt.Fprintf(&report, "| script | evald us | Redis us | gopher-lua us | to Redis |\n|---|---|---|---|---|\n")
 	logSum, count := 0.0, 0
 	for _, path := range benchScripts(t) {
 		if !strings.Contains(path, *benchOnly) {
@@ -72,14 +72,14 @@ func TestLuaBench(t *testing.T) {
 			}
 		}
 		a, b := median(ours), median(theirs)
-		fmt.Fprintf(&report, "| %s | %.1f | %.1f | %s | %.2f |\n", benchName(path), a, b, microseconds(gophers), b/a)
+		fmt.Fprintf(&report, "| %s | %.1f | %.1f | %s | %.2fx |\n", benchName(path), a, b, microseconds(gophers), b/a)
 		if name := benchName(path); name == "empty" || name == "tables" {
 			continue // outliers in our favour that resemble no application
 		}
 		logSum += math.Log(b / a)
 		count++
 	}
-	fmt.Fprintf(&report, "| geometric mean, without empty and tables | | | | %.2f |\n", math.Exp(logSum/float64(count)))
+	fmt.Fprintf(&report, "| geometric mean, without empty and tables | | | | %.2fx |\n", math.Exp(logSum/float64(count)))
 	fmt.Println(report.String())
 }
 
@@ -99,6 +99,7 @@ func timeOurs(t testing.TB, source string) float64 {
 		t.Fatal(err)
 	}
 	return repeat(func() {
+		s.ReuseMemory()
 		if e := s.Run(p, nil); e != nil {
 			t.Fatal(e)
 		}
@@ -202,6 +203,7 @@ func BenchmarkScripts(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
+				s.ReuseMemory()
 				if e := s.Run(p, nil); e != nil {
 					b.Fatal(e)
 				}

@@ -141,6 +141,7 @@ func (s *State) recount(wanted int64) {
 
 // fits is recount for callers that stop the run themselves. It reports whether the run may go on.
 func (s *State) fits(wanted int64) bool {
+	s.KeepAlive() // so that the pools do not hold much garbage
 	if s.bytes+s.unopened >= 0 && !s.afford(wanted) {
 		return false
 	}

@@ -309,20 +309,17 @@ func (d *jsonDecoder) invalidNumber() bool {
 func (d *jsonDecoder) string() {
 	d.i++
 	start := d.i
-	for i := start; i < len(d.data); i++ {
-		switch d.data[i] {
-		case '"':
-			d.token, d.text = jsonString, d.data[start:i]
-			d.i = i + 1
-			d.c.Steps((i - start) >> 3)
-			return
-		case '\\', 0:
-			d.escapedString(start, i)
-			return
-		}
+	switch i := start + plainPrefix(d.data[start:]); {
+	case i == len(d.data):
+		d.i = i
+		d.fail("unexpected end of string")
+	case d.data[i] == '"':
+		d.token, d.text = jsonString, d.data[start:i]
+		d.i = i + 1
+		d.c.Steps((i - start) >> 3)
+	default:
+		d.escapedString(start, i)
 	}
-	d.i = len(d.data)
-	d.fail("unexpected end of string")
 }
 
 // escapedString reads the rest of a string that has an escape or a NUL byte at i. The string began at start.
@@ -330,6 +327,9 @@ func (d *jsonDecoder) escapedString(start, i int) {
 	d.scratch.b = d.scratch.b[:0]
 	d.scratch.add(d.data[start:i])
 	for d.i = i; ; d.i++ {
+		out := d.scratch.b
+		written, read := unescapeShort(out[len(out):cap(out)], d.data[d.i:])
+		d.scratch.b, d.i = out[:len(out)+written], d.i+read
 		ch := d.byteAt(d.i)
 		switch ch {
 		case '"':
@@ -354,25 +354,14 @@ func (d *jsonDecoder) escapedString(start, i int) {
 // escape.
 func (d *jsonDecoder) escape() bool {
 	ch := d.byteAt(d.i + 1)
-	switch ch {
-	case '"', '\\', '/':
-	case 'b':
-		ch = '\b'
-	case 't':
-		ch = '\t'
-	case 'n':
-		ch = '\n'
-	case 'f':
-		ch = '\f'
-	case 'r':
-		ch = '\r'
-	case 'u':
+	if ch == 'u' {
 		return d.unicodeEscape()
-	default:
+	}
+	if jsonUnescapes[ch] == 0 {
 		d.fail("invalid escape code")
 		return false
 	}
-	d.scratch.addByte(ch)
+	d.scratch.addByte(jsonUnescapes[ch])
 	d.i++
 	return true
 }

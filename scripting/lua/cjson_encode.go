@@ -7,22 +7,6 @@ import (
 	"strconv"
 )
 
-// jsonEscapes holds the escape of every byte in a JSON string, "" if it needs none.
-var jsonEscapes = makeJSONEscapes()
-
-func makeJSONEscapes() (escapes [256]string) {
-	const hex = "0123456789abcdef"
-	for c := range 32 {
-		escapes[c] = `\u00` + string(hex[c>>4]) + string(hex[c&15])
-	}
-	for c, e := range map[byte]string{
-		'\b': `\b`, '\t': `\t`, '\n': `\n`, '\f': `\f`, '\r': `\r`, '"': `\"`, '/': `\/`, '\\': `\\`, 127: `\u007f`,
-	} {
-		escapes[c] = e
-	}
-	return escapes
-}
-
 // jsonEncoder is one call of encode.
 type jsonEncoder struct {
 	c   *Call
@@ -83,16 +67,11 @@ func (e *jsonEncoder) text(b []byte) {
 // escaped appends a piece of a text.
 func (e *jsonEncoder) escaped(b []byte) {
 	e.c.Steps(len(b) >> 3)
-	e.out.room(len(b))
-	done := 0
-	for i, ch := range b {
-		if escape := jsonEscapes[ch]; escape != "" {
-			e.out.room(len(b) - done + len(escape))
-			e.out.b = append(append(e.out.b, b[done:i]...), escape...)
-			done = i + 1
-		}
+	for out := &e.out; len(b) > 0; {
+		out.room(len(b) + escapeWindow)
+		written, read := escapeText(out.b[len(out.b):cap(out.b)], b)
+		out.b, b = out.b[:len(out.b)+written], b[read:]
 	}
-	e.out.b = append(e.out.b, b[done:]...)
 }
 
 func (e *jsonEncoder) number(v Value) {

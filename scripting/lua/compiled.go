@@ -35,8 +35,9 @@ type loop struct {
 	abandoned  bool
 
 	// The most frequent exit, by majority vote.
-	blamed            *jit.Exit
-	blamedLine, votes int
+	blamed   *jit.Exit
+	blamedIn *Proto
+	votes    int
 }
 
 func (all *loops) find(header int) *loop {
@@ -171,7 +172,7 @@ func (l *loop) blame(e *jit.Exit, p *Proto) {
 	case l.votes > 0:
 		l.votes--
 	default:
-		l.blamed, l.blamedLine = e, p.line(e.PC)
+		l.blamed, l.blamedIn = e, p
 	}
 }
 

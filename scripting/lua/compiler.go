@@ -218,7 +218,7 @@ func (s *State) Loops(p *Proto) (list []Loop) {
 const notHot = "it has not run often enough"
 
 func (s *State) describeLoop(p *Proto, pc, header int) Loop {
-	d := Loop{Line: min(p.line(pc), p.line(header)), Reason: s.excluded(p)}
+	d := Loop{Line: min(p.row(pc), p.row(header)), Reason: s.excluded(p)}
 	if d.Reason != "" {
 		return d
 	}
@@ -228,7 +228,7 @@ func (s *State) describeLoop(p *Proto, pc, header int) Loop {
 	case l != nil && p.loops.program != nil && p.loops.program.Stopped != "":
 		d.Reason = p.loops.program.Stopped
 	case l != nil && l.blamed != nil && l.blamed.Reason != "" && (!d.Compiled || l.votes > hotLoop && within(l.blamed, header, pc)):
-		d.Reason, d.ReasonLine = l.blamed.Reason, l.blamedLine
+		d.Reason, d.ReasonLine = l.blamed.Reason, l.blamedIn.row(l.blamed.PC)
 	case d.Compiled:
 	case l == nil || !l.entry.Valid() && !l.abandoned:
 		d.Reason = notHot

@@ -21,7 +21,7 @@ func (a *assembler) jump(when condition) int {
 	var pcs [4]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for f, more := frames.Next(); ; f, more = frames.Next() {
-		if f.File+":"+strconv.Itoa(f.Line) == os.Getenv("OMIT") {
+		if path.Base(f.File)+":"+strconv.Itoa(f.Line) == os.Getenv("OMIT") {
 			a.code = append(a.code, 0x0f, 0x1f, 0x80, 0, 0, 0, 0)
 			return a.here()
 		}
@@ -46,7 +46,7 @@ func TestOmittedChecks(t *testing.T) {
 	dir, _ := filepath.Abs("../internal/jit")
 	tmp := t.TempDir()
 	source := strings.NewReplacer(") jump(", ") realJump(",
-		`import "encoding/binary"`, `import ("encoding/binary"; "os"; "runtime"; "strconv")`).
+		`import "encoding/binary"`, `import ("encoding/binary"; "os"; "path"; "runtime"; "strconv")`).
 		Replace(must(os.ReadFile(dir + "/assembler.go")))
 	overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{dir + "/assembler.go": tmp + "/assembler.go"}})
 	must(nil, os.WriteFile(tmp+"/assembler.go", []byte(source+omitSource), 0o600))
@@ -68,7 +68,7 @@ func TestOmittedChecks(t *testing.T) {
 				chosen = regexp.MustCompile(*omitChecks).MatchString(m[1])
 			} else if chosen && check.MatchString(line) {
 				sites++
-				if _, err := run(fmt.Sprint(file, ":", i+1), loopTime.String()); err == nil {
+				if _, err := run(fmt.Sprint(filepath.Base(file), ":", i+1), loopTime.String()); err == nil {
 					t.Errorf("no program needs the check at %s:%d: %s", filepath.Base(file), i+1, strings.TrimSpace(line))
 				}
 			}

@@ -16,13 +16,16 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
 var loopTime = flag.Duration("loop-time", 0, "how long TestCompiledLoops generates programs; 0: a fixed number")
 
 func needCompiler(t testing.TB) {
-	if why := jit.Unavailable(); why != "" {
+	if why := jit.Unavailable(); why == "unsupported_platform" {
+		t.Skip("not applicable: this platform has no compiler")
+	} else if why != "" {
 		t.Skip("no machine code here: " + why)
 	}
 }
@@ -297,7 +300,7 @@ func TestCodeMemory(t *testing.T) {
 	runtime.KeepAlive(kept)
 	runHot(t, s, "return", false)
 	for start := time.Now(); s.CompilerInfo().Bytes > 0; runtime.GC() {
-		if time.Since(start) > 30*time.Second {
+		if time.Since(start) > testwait.Timeout {
 			t.Fatalf("unreachable code is not freed: %+v", s.CompilerInfo())
 		}
 	}
@@ -309,7 +312,7 @@ func TestCompiledLoopsMovePointers(t *testing.T) {
 	done := make(chan struct{})
 	defer close(done)
 	go func() {
-		for tick := time.Tick(10 * time.Millisecond); ; runtime.GC() {
+		for tick := time.Tick(testwait.Workload(10 * time.Millisecond)); ; runtime.GC() {
 			select {
 			case <-done:
 				return

@@ -25,6 +25,7 @@ func answer(s *State, source string) string {
 		return "CE " + strconv.Quote(err.Error())
 	}
 	var values []string
+	s.ReuseMemory()
 	e := s.Run(p, func(c *Call) {
 		for i := 1; i <= c.N(); i++ {
 			values = append(values, notation(c.Arg(i)))

@@ -9,10 +9,11 @@ import "slices"
 
 // Cover marks the lines of p and of the functions defined in it. It is called before p runs for the first time.
 func (p *Proto) Cover() {
+	p.endCoverage()
 	p.marked = slices.Clone(p.fast)
 	seen := map[int]bool{}
 	for pc := range p.starts {
-		if line := p.line(pc); !seen[line] && !p.isEnd(pc) {
+		if line := p.row(pc); !seen[line] && !p.isEnd(pc) {
 			seen[line] = true
 			hookInstruction(&p.fast[pc])
 		}
@@ -20,6 +21,12 @@ func (p *Proto) Cover() {
 	for _, q := range p.protos {
 		q.Cover()
 	}
+}
+
+// endCoverage removes the marks of p itself.
+func (p *Proto) endCoverage() {
+	copy(p.fast, p.marked)
+	p.marked = nil
 }
 
 // isEnd reports whether the instruction is the return that the compiler puts at the end of every function. It has the line of
@@ -33,7 +40,7 @@ func (p *Proto) Covered(yield func(line int, ran bool) bool) { p.covered(yield) 
 func (p *Proto) covered(yield func(line int, ran bool) bool) (more bool) {
 	seen := map[int]bool{}
 	for pc := range p.starts {
-		line := p.line(pc)
+		line := p.row(pc)
 		if p.marked == nil || seen[line] || p.isEnd(pc) {
 			continue
 		}

@@ -47,3 +47,13 @@ func (s *State) SetAside(a *Aside) { s.Suspend(a) }
 //
 // Deprecated: use Resume.
 func (s *State) TakeUp(a *Aside) { s.Resume(a) }
+
+// ArgTable returns an empty table of the size that n elements give it. It ignores old.
+//
+// Deprecated: use NewArgs.
+func (s *State) ArgTable(old *Table, n int) *Table { return newTable(s, listSize(n), 0) }
+
+// ForgetStrings does nothing.
+//
+// Deprecated: use ReuseMemory.
+func (s *State) ForgetStrings() {}

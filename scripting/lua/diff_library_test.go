@@ -17,6 +17,10 @@ func TestLibraryDiff(t *testing.T) {
 		t.Skip("it takes long: make lua-diff")
 	}
 	redis := liveredis.StartPeer(t, redistest.Peer{Name: *diffPeer})
+	ordered := redis // walks tables in our order
+	if *diffPeer == redistest.Valkey91.Name {
+		ordered = liveredis.StartPeer(t, redistest.Redis88)
+	}
 	s := New()
 	g := generator{rand.New(rand.NewPCG(*diffSeed, 1))}
 	kinds := []func() string{g.formatCall, g.patternCall, g.jsonEncode, g.jsonDecode, g.packCall, g.unpackCall, g.structPack, g.structUnpack, g.numbers, g.tableCall, g.stringCall, g.bitCall}
@@ -24,7 +28,11 @@ func TestLibraryDiff(t *testing.T) {
 	for i := range *diffPrograms {
 		script := answerScript(kinds[i%len(kinds)]())
 		want := evalRedis(redis, script)
-		if got := evalText(s, script); !sameAnswer(got, want) {
+		got := evalText(s, script)
+		if got != want && mayDependOnHashing(script, got, want) {
+			want = evalRedis(ordered, script)
+		}
+		if !sameAnswer(got, want) {
 			different++
 			t.Errorf("%s\n\tgot  %s\n\twant %s", strings.TrimSuffix(strings.TrimPrefix(script, answerPrefix), answerSuffix), got, want)
 			if different > 40 {
@@ -35,6 +43,14 @@ func TestLibraryDiff(t *testing.T) {
 			redis.Do("SCRIPT", "FLUSH", "SYNC")
 		}
 	}
+}
+
+// mayDependOnHashing reports whether two answers differ only in what a table's layout decides: which of several invalid entries cjson
+// names, or the length of a table with holes.
+func mayDependOnHashing(script, a, b string) bool {
+	const invalid, digits = "Cannot serialise", "0123456789"
+	return strings.Contains(a, invalid) && strings.Contains(b, invalid) ||
+		strings.HasSuffix(script, ",#t"+answerSuffix) && strings.TrimRight(a, digits) == strings.TrimRight(b, digits)
 }
 
 // generator makes one-line scripts.

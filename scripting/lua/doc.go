@@ -34,8 +34,8 @@
 // # Values
 //
 // The zero Value is nil. Kind, IsNumber and so on tell the type. Number, Str, Bytes and Table return the
-// content. Str and Bytes do not copy the string, which never changes. Get, GetInt, GetStr, Len and Next read
-// a table without metamethods.
+// content. Get, GetInt, GetStr, Len and Next read a table without metamethods. A value stays valid for as long
+// as the host has it, unless the host has called ReuseMemory.
 //
 // # Natives
 //

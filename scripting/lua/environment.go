@@ -34,29 +34,34 @@ func (c *Call) RunIn(env *Table, p *Proto) {
 // setfenv do not count, see keepEnvironment.
 func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 	s.reachable(roots, func(p unsafe.Pointer) {
-		switch (*header)(p).kind {
-		case tagFunction:
-			f := (*closure)(p)
-			if f.env == env {
+		if (*header)(p).kind == tagFunction {
+			if f := (*closure)(p); f.env == env {
 				f.env = s.globals
 			}
-			keeps = keeps || f.p.assigns
-		case tagTable:
-			keeps = keeps || !(*Table)(p).readonly
-		case tagNative:
-			keeps = keeps || len((*native)(p).up) > 0
-		default:
-			keeps = true
 		}
+		keeps = keeps || changeable(p)
 	})
 	return keeps
+}
+
+// changeable reports whether a call can change an object, or a variable by means of it.
+func changeable(p unsafe.Pointer) bool {
+	switch (*header)(p).kind {
+	case tagFunction:
+		return (*closure)(p).p.assigns
+	case tagTable:
+		return !(*Table)(p).Readonly()
+	case tagNative:
+		return len((*native)(p).up) > 0
+	}
+	return true
 }
 
 // Freeze makes every table read-only that can be reached from the roots, also through upvalues. It is called like Adopt.
 func (s *State) Freeze(roots ...Value) {
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagTable {
-			(*Table)(p).readonly = true
+			(*Table)(p).protection = frozen
 		}
 	})
 }
@@ -125,7 +130,7 @@ func (s *State) SupplyMissing(t *Table, supply func(name string) Value) {
 		}
 		return missingGlobal(c)
 	}))
-	m.readonly, t.meta = true, m
+	m.protection, t.meta = frozen, m
 }
 
 // RunAs runs another native in place of the running one, with its arguments. That native must have no upvalues.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/base/cputime"
 )
 
 const (
@@ -25,10 +27,9 @@ func fuzzScript(f *testing.F, script string) func(t *testing.T, args ...string) 
 			s.SetGlobal(string(rune('A'+i)), s.NewText(arg))
 		}
 		limited(t, s, fuzzMemory, fuzzSteps)
-		start := time.Now()
-		_, err := runProto(s, proto)
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("took %v", took)
+		var err error
+		if took := time.Duration(cputime.Of(func() { _, err = runProto(s, proto) })); took > time.Second {
+			t.Errorf("the run took %v of CPU time, want at most 1s", took)
 		}
 		if e := (*Error)(nil); err != nil && (!errors.As(err, &e) || e.Stop == nil) {
 			t.Errorf("the script failed: %v", err)

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var errTooLong = errors.New("too many steps")
@@ -43,9 +46,7 @@ func FuzzLoad(f *testing.F) {
 	addSeeds(f)
 	s := New()
 	f.Fuzz(func(t *testing.T, source string) {
-		watchdog := time.AfterFunc(5*time.Second, func() { panic("does not end: " + source) })
-		s.Load(source, "@user_script")
-		watchdog.Stop()
+		mustEnd(t, source, func() { s.Load(source, "@user_script") })
 	})
 }
 
@@ -60,11 +61,17 @@ func FuzzRun(f *testing.F) {
 			return
 		}
 		// A run that does not end would only stall the fuzzer.
-		watchdog := time.AfterFunc(5*time.Second, func() { panic("does not end: " + source) })
-		s.Run(p, nil)
-		watchdog.Stop()
+		mustEnd(t, source, func() { s.Run(p, nil) })
 		if text, err := runProto(s, check); err != nil || text != "xxtablenil" {
 			t.Errorf("the next script gives %q, %v", text, err)
 		}
 	})
+}
+
+// mustEnd fails if the work on a source hangs, or takes more than 5 s of CPU time.
+func mustEnd(t *testing.T, source string, work func()) {
+	defer time.AfterFunc(testwait.Timeout, func() { panic("does not end: " + source) }).Stop()
+	if took := time.Duration(cputime.Of(work)); took > 5*time.Second {
+		t.Errorf("took %v of CPU time, want at most 5s", took)
+	}
 }

@@ -120,6 +120,7 @@ func runText(s *State, script string) (string, error) {
 }
 
 func runProto(s *State, p *Proto) (text string, err error) {
+	s.ReuseMemory()
 	if e := s.Run(p, func(c *Call) {
 		if b, ok := c.ToBytes(c.Arg(1)); ok {
 			text = string(b)

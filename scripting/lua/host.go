@@ -1,12 +1,8 @@
 package lua
 
-// More for the host: work that must not be interrupted, arguments without allocation, and memory outside of
-// Lua.
+// More for the host: work that must not be interrupted, arguments, and memory outside of Lua.
 
-import (
-	"math/bits"
-	"unsafe"
-)
+import "math/bits"
 
 // hold is more than any budget. While it is added to State.bytes, no charge stops the run.
 const hold = 1 << 60
@@ -26,23 +22,28 @@ func (s *State) Release() {
 	}
 }
 
-// ArgTable returns an empty table for n elements. It has the size that it would have after filling it one by
-// one, because the length of a table with holes depends on the size. ArgTable reuses old, which may be nil,
-// if old has that size and no hash part. old must come from a finished run.
-func (s *State) ArgTable(old *Table, n int) *Table {
-	size := 0
-	if n > 0 {
-		size = 1 << bits.Len(uint(n-1))
+// NewArgs returns a list of strings. It has the size that it would have after filling it one by one, because the length of a table with
+// holes depends on the size. NewArgs does not stop a run. If the strings do not fit the byte budget, the next charge does.
+func (s *State) NewArgs(args [][]byte) *Table {
+	s.Hold()
+	t := newTable(s, listSize(len(args)), 0)
+	for i, a := range args {
+		if !s.Room(len(a)) {
+			s.Exhaust()
+			break
+		}
+		*t.slot(uint32(i)) = s.NewString(a)
 	}
-	if old == nil || int(old.asize) != size || old.node != unsafe.Pointer(&noNode) {
-		return newTable(s, size, 0)
+	s.Lift()
+	return t
+}
+
+// listSize returns the size of the array part after n elements were appended.
+func listSize(n int) int {
+	if n == 0 {
+		return 0
 	}
-	for i := range uint32(size) {
-		*old.slot(i) = Nil
-	}
-	old.meta = nil
-	old.absent = 0
-	return old
+	return 1 << bits.Len(uint(n-1))
 }
 
 // FormatNumber returns the text of a number as tostring gives it.

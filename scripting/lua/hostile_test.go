@@ -8,7 +8,6 @@ import (
 	"runtime/metrics"
 	"strings"
 	"testing"
-	"time"
 )
 
 var recordHostile = flag.Bool("record-hostile", false, "record in testdata/hostile.txt how each script ends")
@@ -119,18 +118,13 @@ func TestHostile(t *testing.T) {
 			continue
 		}
 		limited(t, s, hostileMemory, steps)
-		start := time.Now()
 		_, err := runText(s, e.script)
-		took := time.Since(start)
 		got := ending(err)
 		if *recordHostile {
 			e.answer = got
 		}
 		if got != e.answer {
 			t.Errorf("%s\n\tgot  %s\n\twant %s", e.script, got, e.answer)
-		}
-		if took > time.Second {
-			t.Logf("%v: %s", took, e.script)
 		}
 		if after := look(); after != clean {
 			t.Errorf("%s\n\tleaves traces: %s", e.script, firstDifference(clean, after))

@@ -53,11 +53,11 @@ func (v Value) ToInt64() (n int64, ok bool) {
 	case v.n != tagString || v.string().size > len("-9223372036854775808"):
 		return 0, false
 	}
-	if digits, hex := strings.CutPrefix(v.Str(), "0x"); hex {
+	if digits, hex := strings.CutPrefix(v.string().str(), "0x"); hex {
 		u, err := strconv.ParseUint(digits, 16, 64)
 		return int64(u), err == nil
 	}
-	n, err := strconv.ParseInt(v.Str(), 10, 64)
+	n, err := strconv.ParseInt(v.string().str(), 10, 64)
 	return n, err == nil
 }
 

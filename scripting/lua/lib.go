@@ -59,6 +59,11 @@ func (l *library) forget() {
 	if cap(l.values) > maxKeptValues {
 		l.values = nil
 	}
+	l.forgetShapes()
+}
+
+// forgetShapes empties the caches that hold strings of the run.
+func (l *library) forgetShapes() {
 	if l.shaped {
 		l.keys, l.shapes, l.shaped = keyCache{}, shapeCache{}, false
 	}

@@ -17,7 +17,7 @@ func (l *library) tableSort(c *Call) int {
 	s := sorter{c: c, t: t}
 	if c.Has(2) {
 		s.less = c.CheckKind(2, KindFunction)
-	} else if !t.readonly && n <= int(t.asize) && (l.sortNumbers(c, t.elements(n)) || sortStrings(c, t.elements(n))) {
+	} else if t.protection == writable && n <= int(t.asize) && (l.sortNumbers(c, t.elements(n)) || sortStrings(c, t.elements(n))) {
 		return 0
 	}
 	s.sort(1, n)

@@ -21,6 +21,7 @@ func TestRunAllocatesNothing(t *testing.T) {
 	s := New()
 	for _, source := range []string{
 		"return 1",
+		`local t = cjson.decode('{"id":"a\\\\nb","list":[1,2]}') for i = 1, 40 do t["k" .. i] = {i} end return cjson.encode(t)`,
 		"local s = 0 for i = 1, 100 do s = s + i % 7 end return s",
 		"local function f(a, b) if a > 10 then return b end return a + b end local x = 0 for i = 1, 50 do x = f(i, x) end return x",
 		"return math.floor(3.7) + #string.sub('hello', 2, 2)",
@@ -29,6 +30,7 @@ func TestRunAllocatesNothing(t *testing.T) {
 	} {
 		p := mustLoad(t, s, source)
 		if n := testing.AllocsPerRun(100, func() {
+			s.ReuseMemory()
 			if e := s.Run(p, nil); e != nil {
 				t.Fatal(e)
 			}
@@ -199,7 +201,7 @@ func TestProtectDeepTables(t *testing.T) {
 	if e := s.Run(p, func(c *Call) {
 		top := c.Arg(1).Table()
 		s.Protect(top)
-		if inner := top.GetInt(1).Table().GetInt(1).Table(); !top.readonly || !inner.readonly {
+		if inner := top.GetInt(1).Table().GetInt(1).Table(); !top.Readonly() || !inner.Readonly() {
 			t.Error("a table can be written")
 		}
 	}); e != nil {

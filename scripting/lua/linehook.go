@@ -56,10 +56,7 @@ func (h *lineHook) lift() {
 
 // add hooks a function and the functions defined in it.
 func (h *lineHook) add(p *Proto) {
-	if p.marked != nil { // a debugger ends the coverage of what it steps through
-		copy(p.fast, p.marked)
-		p.marked = nil
-	}
+	p.endCoverage() // a debugger ends the coverage of what it steps through
 	h.code[p] = slices.Clone(p.fast)
 	for pc := range p.starts {
 		hookInstruction(&p.fast[pc])
@@ -133,7 +130,7 @@ func (h *lineHook) newLine(t *Thread, p *Proto, pc int) bool {
 	old := last[t.depth]
 	last[t.depth] = pc
 	h.last[t] = last
-	return pc == 0 || pc <= old || p.line(pc) != p.line(old)
+	return pc == 0 || pc <= old || p.row(pc) != p.row(old)
 }
 
 // callHook calls the hook. Its registers are above those of the running Lua function.

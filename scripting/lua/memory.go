@@ -94,7 +94,7 @@ func (c *counter) object(p unsafe.Pointer) {
 }
 
 func (c *counter) table(t *Table) {
-	if t != nil && (c.seen != nil || !t.readonly) {
+	if t != nil && (c.seen != nil || !t.Readonly()) {
 		c.object(unsafe.Pointer(t))
 	}
 }
@@ -103,7 +103,7 @@ func (c *counter) walk(p unsafe.Pointer) {
 	switch (*header)(p).kind {
 	case tagTable:
 		t := (*Table)(p)
-		if t.readonly && c.seen == nil {
+		if t.Readonly() && c.seen == nil {
 			return
 		}
 		c.total += tableSize + int64(t.asize)*int64(valueSize)

@@ -2,8 +2,9 @@
 package lua
 
 import (
-	"runtime"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testheap"
 )
 
 // TestMemoryTruth compares the bytes counted with what the Go heap has grown by.
@@ -21,21 +22,18 @@ func TestMemoryTruth(t *testing.T) {
 	} {
 		s := New()
 		p := mustLoad(t, s, source)
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
-		var counted, live int64
+		before := testheap.Live()
+		var counted, live, after int64
 		e := s.Run(p, func(c *Call) {
 			counted = s.Memory()
 			s.recount(0)
 			live = s.Memory()
-			runtime.GC()
-			runtime.ReadMemStats(&after)
+			after = testheap.Live()
 		})
 		if e != nil {
 			t.Fatal(e)
 		}
-		truth := float64(after.HeapAlloc) - float64(before.HeapAlloc)
+		truth := float64(after - before)
 		t.Logf("counted %d, live %d, heap %.0f: %.2f of the truth: %s", counted, live, truth, float64(live)/truth, source)
 		if ratio := float64(live) / truth; ratio < 0.9 || ratio > 1.1 {
 			t.Errorf("%.2f of the truth: %s", ratio, source)

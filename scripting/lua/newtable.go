@@ -12,6 +12,8 @@ func newTable(s *State, narr, nhash int) *Table {
 	s.ids++
 	var t *Table
 	switch {
+	case s.reuse.hasTable(narr, nhash):
+		t = s.reusedTable(narr, nhash)
 	case nhash <= 0 && 0 < narr && narr <= 8:
 		s.charge(tableSize + int64(narr)*int64(valueSize))
 		t = tableOfArray(narr)

@@ -125,7 +125,7 @@ type patternCache [patternCacheSize]struct {
 // pattern returns the compiled pattern of pat without its first skip bytes, the anchor. A pattern that is too
 // long for the cache is compiled and charged every time.
 func (l *library) pattern(c *Call, pat Value, skip int) *program {
-	text := pat.Str()[skip:]
+	text := pat.string().str()[skip:]
 	if len(text) > maxCachedPattern {
 		size := len(text) * 64
 		c.Steps(len(text))
@@ -140,7 +140,7 @@ func (l *library) pattern(c *Call, pat Value, skip int) *program {
 	}
 	c.Steps(16 + 4*len(text))
 	p := compilePattern([]byte(text))
-	slot.text, slot.p = text, p
+	slot.text, slot.p = pat.Str()[skip:], p
 	return p
 }
 

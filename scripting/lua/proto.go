@@ -38,6 +38,8 @@ type Proto struct {
 	class   Compile       // the mode that compiles it
 	loops   *loops        // nil before a watched loop runs
 	decoded *jit.Function // nil before the compiler needs it
+
+	rows []int32 // row of every instruction; nil before SetListing
 }
 
 // How a function takes variable arguments.

@@ -82,10 +82,10 @@ func newOpenState() *State {
 }
 
 func unprotect(t *Table) {
-	if t == nil || !t.readonly {
+	if t == nil || !t.Readonly() {
 		return
 	}
-	t.readonly = false
+	t.protection = writable
 	for key := Nil; ; {
 		k, v, more, _ := t.Next(key)
 		if !more {
@@ -116,6 +116,7 @@ func TestPUC(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			s.ReuseMemory()
 			if e := s.Run(p, nil); e != nil {
 				t.Fatalf("%v at line %d", e, e.Trace.Line)
 			}

@@ -1,102 +1,232 @@
 package lua
 
-// Reuse of closures, upvalues and long strings. A script creates its local functions and its reply anew in every run, so a run
-// takes over the memory of the one before.
+// Reuse of a run's memory. Almost nothing outlives a run, so the next one takes over its tables, closures and strings. That saves
+// allocating and collecting them, and they are still in the CPU's cache.
+//
+// # Invariants
+//
+//  1. When a run ends, nothing refers to the objects that it has taken. A script cannot break this: all that it can reach from before
+//     the run is read-only. The host calls KeepAlive wherever that is not so, and the taken objects then become ordinary ones.
+//  2. A Go string never changes. Str therefore copies a string that lies in reused memory. Bytes does not.
+//  3. Reuse changes no charge and no size of a table, so limits and the order of pairs do not depend on it.
+//  4. The pools keep a run's garbage alive, which the memory limit does not count. So reuse ends with the run's first lap. Each
+//     object that has pointers is an allocation of its own, so that the collector can then free it by itself.
+//
+// With the build tag luapoison, memory is overwritten and dropped instead of reused, so that any use of it fails: make lua-poisoned.
 
-import "unsafe"
-
-// reuse holds the first tables, closures, upvalues and long strings that a run of a main function creates. The next run takes them
-// over, because nothing of a run outlives it. If something may, KeepAlive must be called.
-type reuse struct {
-	on         bool // during Run
-	forgotten  bool // ForgetStrings was called
-	closures   [32]*closure4
-	upvalues   [48]*upvalue
-	arena      *arena
-	strings    [8][]byte
-	nc, nu, ns int // how many the run has taken
-}
-
-const (
-	leastReused = 16 << 10 // bytes of a long string, header included
-	mostReused  = bigBlock
+import (
+	"math/bits"
+	"unsafe"
 )
 
-// KeepAlive tells the state that objects of the present run may outlive it. The host calls it when it gives a
-// script something that lives on and can hold such objects.
-func (s *State) KeepAlive() {
-	if s.reuse.on {
-		s.reuse = reuse{}
+// What a run takes beyond these bounds is allocated. Together they keep about 600 KB.
+const (
+	maxPooled    = 512       // objects of one type, and elements in the slices of one class
+	sliceClasses = 8         // of 1 to 128 elements
+	reusedText   = 256 << 10 // bytes
+)
+
+type reuse struct {
+	on       bool
+	tables   pool[Table]
+	closures pool[closure4]
+	upvalues pool[upvalue]
+	arrays   slicePool[Value]
+	nodes    slicePool[node]
+	captures slicePool[*upvalue]
+	text     []byte // strings are cut from it; its length is what the run has taken
+}
+
+// ReuseMemory lets later runs reuse the memory of all values that are created from now until the next run ends. Unless that run
+// fails or KeepAlive is called, the host must not use these values or their Bytes afterwards, and must remove them from the globals.
+func (s *State) ReuseMemory() {
+	r := s.reuse
+	r.on = true
+	if cap(r.text) < reusedText/2 {
+		r.text = make([]byte, 0, reusedText)
+		poison(r.text[:reusedText])
 	}
 }
 
-// closureOf is newClosure for the closures that a script creates. It reuses one if it can.
+// KeepAlive tells the state that objects of the present run may outlive it. The host calls it before it keeps one, or runs code that can.
+func (s *State) KeepAlive() {
+	if s.reuse.on {
+		s.reuse.end(true)
+	}
+}
+
+// Temporary reports whether v is a string whose memory a later run may reuse.
+func (v Value) Temporary() bool { return v.n == tagString && v.string().temporary }
+
+// end takes back and clears what the run has taken, or leaves it to the collector if it is kept.
+func (r *reuse) end(kept bool) {
+	r.on = false
+	r.tables.end(kept)
+	r.closures.end(kept)
+	r.upvalues.end(kept)
+	r.arrays.end(kept)
+	r.nodes.end(kept)
+	r.captures.end(kept)
+	if !kept {
+		poison(r.text)
+	}
+	if kept || poisonBuild {
+		r.text = r.text[len(r.text):]
+	}
+	r.text = r.text[:0]
+}
+
+func poison(b []byte) {
+	if poisonBuild {
+		for i := range b {
+			b[i] = 0xDB
+		}
+	}
+}
+
+// A pool hands out zeroed objects.
+type pool[T any] struct {
+	objects []*T // nil: not allocated
+	taken   int
+}
+
+// take returns the first of n zeroed elements. n must be the same in every call.
+func (p *pool[T]) take(n int) *T {
+	if i := p.taken; i < len(p.objects) && p.objects[i] != nil {
+		p.taken++
+		return p.objects[i]
+	}
+	return p.allocate(n)
+}
+
+func (p *pool[T]) allocate(n int) *T {
+	o := &make([]T, n)[0]
+	if p.taken*n < maxPooled {
+		if p.taken == len(p.objects) {
+			p.objects = append(p.objects, nil)
+		}
+		p.objects[p.taken] = o
+		p.taken++
+	}
+	return o
+}
+
+func (p *pool[T]) end(kept bool) {
+	if !kept {
+		var zero T
+		for _, o := range p.objects[:p.taken] {
+			*o = zero
+		}
+	}
+	p.rewind(kept)
+}
+
+func (p *pool[T]) rewind(kept bool) {
+	if kept || poisonBuild {
+		clear(p.objects[:p.taken])
+	}
+	p.taken = 0
+}
+
+// A slicePool has a pool for each length that is a small power of two.
+type slicePool[T any] struct {
+	used    uint8 // a bit for each class
+	classes [sliceClasses]pool[T]
+}
+
+// pooledLength reports whether a slicePool has slices of n elements.
+func pooledLength(n int) bool { return uint(n-1) < 1<<(sliceClasses-1) }
+
+// take returns the first of at least n zeroed elements.
+func (p *slicePool[T]) take(n int) *T {
+	class := uint(bits.Len(uint(n-1))) % sliceClasses
+	p.used |= 1 << class
+	return p.classes[class].take(1 << class)
+}
+
+func (p *slicePool[T]) end(kept bool) {
+	for ; p.used != 0; p.used &= p.used - 1 {
+		class := uint(bits.TrailingZeros8(p.used)) % sliceClasses
+		c := &p.classes[class]
+		for i := 0; i < c.taken && !kept; i++ {
+			clear(unsafe.Slice(c.objects[i], 1<<class))
+		}
+		c.rewind(kept)
+	}
+}
+
+// hasTable reports whether the run can take another table of these sizes.
+func (r *reuse) hasTable(narr, nhash int) bool {
+	return r.on && r.tables.taken < maxPooled && uint(narr)|uint(nhash) < 1<<(sliceClasses-1)
+}
+
+// reusedTable is newTable if hasTable is true. The charge comes last, because it may end the reuse.
+func (s *State) reusedTable(narr, nhash int) *Table {
+	r, size := s.reuse, tableSize+int64(narr)*int64(valueSize)
+	t := r.tables.take(1)
+	t.node = unsafe.Pointer(&noNode)
+	if narr > 0 {
+		t.arr, t.asize = unsafe.Pointer(r.arrays.take(narr)), uint32(narr)
+	}
+	if nhash > 0 {
+		t.lsize = uint8(bits.Len(uint(nhash - 1)))
+		t.node, t.lastFree = unsafe.Pointer(r.nodes.take(nhash)), 1<<t.lsize
+		size += int64(nodeSize) << t.lsize
+	}
+	s.charge(size)
+	return t
+}
+
+// arrayFor returns a new array part of n elements for t. A protected table is older than the run, and only the host makes it grow.
+func (s *State) arrayFor(t *Table, n int) []Value {
+	if r := s.reuse; r.on && t.protection == writable && pooledLength(n) {
+		return unsafe.Slice(r.arrays.take(n), n)
+	}
+	return allot[Value](s, n)
+}
+
+// nodesFor is arrayFor for the hash part.
+func (s *State) nodesFor(t *Table, n int) []node {
+	if r := s.reuse; r.on && t.protection == writable && pooledLength(n) {
+		return unsafe.Slice(r.nodes.take(n), n)
+	}
+	return allot[node](s, n)
+}
+
+// closureOf is newClosure for the closures that a script creates.
 func (s *State) closureOf(p *Proto, env *Table) *closure {
-	r := &s.reuse
-	if !r.on || r.nc == len(r.closures) || int(p.numUpvalues) > len(closure4{}.up) {
+	r := s.reuse
+	if !r.on || r.closures.taken == maxPooled {
 		return newClosure(s, p, env)
 	}
-	s.chargeClosure(p)
-	c := r.closures[r.nc]
-	if c == nil {
-		c = new(closure4)
-		r.closures[r.nc] = c
+	c := r.closures.take(1)
+	ups := unsafe.Pointer(&c.up)
+	if n := int(p.numUpvalues); n > len(c.up) { // at most 60
+		ups = unsafe.Pointer(r.captures.take(n))
 	}
-	r.nc++
-	c.init(s, p, env, unsafe.Pointer(&c.up))
+	s.chargeClosure(p)
+	c.init(s, p, env, ups)
 	return &c.closure
 }
 
-// newUpvalue returns an upvalue for the caller to fill. It reuses one if it can.
+// newUpvalue returns an upvalue for the caller to fill.
 func (s *State) newUpvalue() *upvalue {
 	s.charge(upvalueSize)
-	r := &s.reuse
-	if !r.on || r.nu == len(r.upvalues) {
-		return new(upvalue)
+	if r := s.reuse; r.on && r.upvalues.taken < maxPooled {
+		return r.upvalues.take(1)
 	}
-	u := r.upvalues[r.nu]
-	if u == nil {
-		u = new(upvalue)
-		r.upvalues[r.nu] = u
-	}
-	r.nu++
-	return u
+	return new(upvalue)
 }
 
-// longBytes returns n bytes for a string. It reuses those of one if it can.
-func (s *State) longBytes(n int) []byte {
-	r := &s.reuse
-	if !r.on || n >= mostReused || r.ns == len(r.strings) {
-		return allotBytes(s, n)
+// string returns a string of n bytes with any contents, or nil if there is no room.
+func (r *reuse) string(n int) *String {
+	at := len(r.text)
+	end := at + (int(stringHeader)+n+8)&^7 // aligned, and with room for at least one byte
+	if !r.on || end > cap(r.text) {
+		return nil
 	}
-	rest := r.strings[r.ns:]
-	r.ns++
-	for i, b := range rest {
-		if len(b) >= n && len(b) < 2*n {
-			rest[0], rest[i] = b, rest[0]
-			return b
-		}
-	}
-	rest[0] = uncleared(n)
-	return rest[0]
-}
-
-// ForgetStrings tells the state that the host keeps no text of the present run that lies in Lua's memory, as those of Str and
-// CheckString do. Otherwise the next run does not reuse the memory of long strings.
-func (s *State) ForgetStrings() { s.reuse.forgotten = true }
-
-// end clears the closures and upvalues that the run has taken, so that they hold no objects. It drops the long strings if the host
-// may still have their text.
-func (r *reuse) end() {
-	for _, c := range r.closures[:r.nc] {
-		*c = closure4{}
-	}
-	for _, u := range r.upvalues[:r.nu] {
-		*u = upvalue{}
-	}
-	r.arena.reset()
-	if r.ns > 0 && !r.forgotten {
-		r.strings = [len(r.strings)][]byte{}
-	}
-	r.on, r.forgotten, r.nc, r.nu, r.ns = false, false, 0, 0, 0
+	r.text = r.text[:end]
+	str := (*String)(unsafe.Pointer(&r.text[at]))
+	*str = String{header: header{kind: tagString}, temporary: true, size: n}
+	return str
 }

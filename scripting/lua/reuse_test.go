@@ -2,9 +2,11 @@ package lua
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 )
 
 // TestReusedClosures: closures and upvalues that served an earlier run are as good as new, whatever that run did with them.
@@ -29,7 +31,7 @@ func TestReusedClosures(t *testing.T) {
 		end
 		for _, f in ipairs(made) do sum = sum * 3 %% 1000003 + f() end
 		return #made .. ' ' .. sum`
-	for _, n := range []int{2, 40, 3, 7, 100, 1, 12, 6} {
+	for _, n := range []int{2, 40, 3, 7, maxPooled + 100, 1, 12, 6} {
 		script := fmt.Sprintf(source, n)
 		want := answer(New(), script)
 		for range 3 {
@@ -45,12 +47,12 @@ func TestReusedClosures(t *testing.T) {
 func TestReuseLetsGo(t *testing.T) {
 	s := New()
 	answer(s, "local big = ('x'):rep(100) local function f() return big end local function g() return f() end return g()")
-	for _, c := range s.reuse.closures {
+	for _, c := range s.reuse.closures.objects {
 		if c != nil && *c != (closure4{}) {
 			t.Error("a closure still refers to something")
 		}
 	}
-	for _, u := range s.reuse.upvalues {
+	for _, u := range s.reuse.upvalues.objects {
 		if u != nil && *u != (upvalue{}) {
 			t.Error("an upvalue still refers to something")
 		}
@@ -84,17 +86,17 @@ func TestKeepAlive(t *testing.T) {
 // TestReusedStrings: long strings that lie where those of an earlier run lay are as good as new ones.
 func TestReusedStrings(t *testing.T) {
 	s := New()
-	run := func(source string, forget bool) (answers []string) {
+	run := func(source string, reuse bool) (answers []string) {
 		p, err := s.Load(source, "@user_script")
 		if err != nil {
 			t.Fatal(err)
 		}
+		if reuse {
+			s.ReuseMemory()
+		}
 		if e := s.Run(p, func(c *Call) {
 			for i := range c.N() {
-				answers = append(answers, strings.Clone(c.Arg(i+1).Str()))
-			}
-			if forget {
-				s.ForgetStrings()
+				answers = append(answers, c.Arg(i+1).Str())
 			}
 		}); e != nil {
 			t.Fatal(e)
@@ -115,18 +117,14 @@ func TestReusedStrings(t *testing.T) {
 		}
 	}
 
-	memory := func() *byte { return &s.reuse.strings[0][0] }
-	run("return ('x'):rep(50000)", true)
-	first := memory()
-	if run("return ('y'):rep(50000)", true); memory() != first {
-		t.Error("the memory is not reused")
+	kept := run("return ('x'):rep(50000)", true)[0]
+	if run("return ('y'):rep(50000)", true); kept != strings.Repeat("x", 50000) {
+		t.Errorf("a later run has changed a result of Str to %.10q", kept)
 	}
-	if run("return ('z'):rep(50000)", false); s.reuse.strings[0] != nil {
-		t.Error("the memory is reused though the host may have the string")
-	}
-	run("return ('x'):rep(50000)", true)
-	if got := answer(s, "error(('e'):rep(50000))"); !strings.HasPrefix(got, "RE ") || s.reuse.strings[0] != nil {
-		t.Error("the memory of an error's text is reused")
+	for i := range 3 * patternCacheSize { // patterns at the same address, some of which share a place in the cache
+		if got := answer(s, fmt.Sprintf("local n = 1000 + %d return ('<' .. n .. '>'):find(n .. '%%p')", i)); got != "n:2 n:6" {
+			t.Fatalf("pattern %d: find = %s, want 2 and 6", i, got)
+		}
 	}
 }
 
@@ -143,26 +141,48 @@ func TestReusedTables(t *testing.T) {
 		end
 		for _, t in ipairs(all) do for k, v in pairs(t) do out = out .. k .. v end end
 		return out`
-	for _, n := range []int{2, 40, 3, 7, 15, 1, 12} {
-		script := fmt.Sprintf(source, n)
-		want := answer(New(), "for i = 1, 100 do local _ = {} end "+script) // beyond the arena
-		if got := answer(s, script); got != want {
-			t.Errorf("%d tables: %s, without reuse %s", n, got, want)
+	for _, n := range []int{2, 40, 3, 7, 150, 1, 12} {
+		p, plain, want := mustLoad(t, s, fmt.Sprintf(source, n)), New(), ""
+		if e := plain.Run(mustLoad(t, plain, fmt.Sprintf(source, n)), func(c *Call) { want = c.Arg(1).Str() }); e != nil {
+			t.Fatal(e)
 		}
-		if *s.reuse.arena != (arena{}) {
-			t.Fatal("the arena still refers to something")
+		if got, err := runProto(s, p); got != want {
+			t.Errorf("%d tables: %.200s %v, without reuse %.200s", n, got, err, want)
 		}
+		if s.Memory() != plain.Memory() || s.Steps() != plain.Steps() {
+			t.Errorf("%d tables: %d bytes and %d steps, without reuse %d and %d", n, s.Memory(), s.Steps(), plain.Memory(), plain.Steps())
+		}
+	}
+}
+
+// The pools refer to tables that are garbage. The memory limit does not count what those hold, so the pools must let go of it.
+func TestReuseHoldsNoLargeGarbage(t *testing.T) {
+	s := New()
+	s.SetBudget(Budget{Memory: 16 << 20})
+	var first weak.Pointer[String]
+	s.SetGlobal("watch", s.NewNative("watch", func(c *Call) int {
+		first = weak.Make(c.Arg(1).string())
+		return 0
+	}))
+	s.SetGlobal("freed", s.NewNative("freed", func(c *Call) int {
+		runtime.GC()
+		return c.Return1(Bool(first.Value() == nil))
+	}))
+	const script = "for i = 1, 20 do local t = {('x'):rep(2^20)} if i == 1 then watch(t[1]) end end return freed()"
+	if got := answer(s, script); got != "b:true" {
+		t.Errorf("the first of 20 MB of garbage is freed: %s, want true", got)
 	}
 }
 
 func TestThrownTableOutlivesItsRun(t *testing.T) {
 	s := New()
-	p, err := s.Load("error({err = 'kept'})", "@test")
+	p, err := s.Load("error({err = ('KEPT'):lower()})", "@test")
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.ReuseMemory()
 	thrown := s.Run(p, nil).Value.Table()
-	answer(s, "return #{1, 2}")
+	answer(s, "return #{1, ('x'):rep(9)}")
 	if v := thrown.GetStr("err"); !v.IsString() || v.Str() != "kept" {
 		t.Error("the thrown table has changed")
 	}

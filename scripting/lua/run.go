@@ -9,7 +9,6 @@ func (s *State) Run(p *Proto, results func(c *Call), args ...Value) *Error {
 	s.Hold() // an overdraft stops the run inside enter, where it can be caught
 	f := s.mainClosure(p)
 	s.Lift()
-	s.reuse.on = true
 	return s.enter(f.value(), results, args)
 }
 
@@ -74,9 +73,7 @@ func (s *State) leave(err **Error) {
 		if s.stopErr != nil {
 			(*err).Value = Nil
 		}
-		if s.errValue.IsTable() {
-			s.reuse.arena = nil // the host reads the table after the run
-		}
+		s.KeepAlive() // the host reads the error after the run
 	}
 	s.Reset()
 }
@@ -93,6 +90,9 @@ func (s *State) Reset() {
 	if s.envs != nil {
 		s.restoreEnvironments()
 	}
-	s.reuse.end()
+	s.main.env = s.globals
+	if s.reuse.on {
+		s.reuse.end(false)
+	}
 	s.library.forget()
 }

@@ -108,7 +108,7 @@ func (s *shape) has(pairs []Value) bool {
 func (s *shape) fill(c *Call, pairs []Value) *Table {
 	t := newTable(c.s, 0, 0)
 	c.s.charge(int64(nodeSize) << s.lsize)
-	nodes := make([]node, len(s.nodes))
+	nodes := c.s.nodesFor(t, len(s.nodes))
 	copy(nodes, s.nodes)
 	for i, p := range s.position {
 		nodes[p].val = pairs[2*i+1]

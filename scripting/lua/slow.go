@@ -163,7 +163,7 @@ func (t *Thread) setSlow(i uint64) {
 		return
 	}
 	o := v.table()
-	if o.readonly || o.meta != nil {
+	if o.protection != writable || o.meta != nil && t.s.event(o.meta, eventNewIndex).n != tagNil {
 		t.slow()
 		return
 	}
@@ -238,7 +238,7 @@ func (t *Thread) opSelf(i uint64) {
 
 //go:noinline
 func (t *Thread) opNewTable(i uint64) {
-	o := t.s.scriptTable(byteFloat(int(operandB(i))), byteFloat(int(operandC(i))))
+	o := newTable(t.s, byteFloat(int(operandB(i))), byteFloat(int(operandC(i))))
 	t.stack[t.registerIndex(operandA(i))] = o.value()
 }
 

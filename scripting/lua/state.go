@@ -49,7 +49,7 @@ type State struct {
 	library *library
 	hook    *lineHook // nil: no lines are hooked
 
-	reuse      reuse
+	reuse      *reuse
 	loading    *Table       // the environment of RunIn; nil in any other run
 	envs       *environment // of functions whose environment this run has changed
 	short      []byte       // the rest of the block that short strings are cut from
@@ -66,6 +66,8 @@ type State struct {
 	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
 
 	filter func(c *Call, name string, n float64) float64 // see FilterInputs
+
+	guards guards
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -73,7 +75,7 @@ const DefaultMaxSource = 1 << 20
 
 // New returns a state with the whole library, protected as Redis protects it.
 func New() *State {
-	s := &State{names: make(map[string]*String), maxSource: DefaultMaxSource}
+	s := &State{names: make(map[string]*String), maxSource: DefaultMaxSource, reuse: new(reuse)}
 	s.SetBudget(Budget{})
 	for i, name := range eventNames {
 		s.events[i] = s.Intern(name).string()
@@ -120,14 +122,9 @@ func (s *State) NewString(b []byte) Value {
 
 // NewText is NewString for a Go string.
 func (s *State) NewText(b string) Value {
-	if len(b) <= pieceSize {
-		s.chargeString(len(b))
-		if n := stringRoom(len(b)); n <= maxShort && len(b) > 0 {
-			str := stringIn(s.shortRoom(n), len(b))
-			copy(str.bytes(), b)
-			return str.value()
-		}
-		return newString(b).value()
+	if len(b) == 0 {
+		s.chargeString(0)
+		return emptyString.value()
 	}
 	str := s.makeString(len(b))
 	s.copyBytes(str.bytes(), unsafe.Slice(unsafe.StringData(b), len(b)))
@@ -182,6 +179,9 @@ func (s *State) SetGlobal(name string, v Value) {
 	s.globals.set(s, s.Intern(name), v)
 }
 
+// SetInternedGlobal is SetGlobal for a result of Intern.
+func (s *State) SetInternedGlobal(name, v Value) { s.globals.set(s, name, v) }
+
 // Global returns the value of a global variable.
 func (s *State) Global(name string) Value { return s.globals.GetStr(name) }
 
@@ -203,14 +203,15 @@ func (s *State) SetStringMeta(t *Table) {
 // Protect makes t, its metatable and every table in it read-only. It does not recurse, because a library may
 // export tables nested a million deep.
 func (s *State) Protect(t *Table) {
+	s.KeepAlive() // the host protects what it shares between runs
 	todo := []*Table{t}
 	for len(todo) > 0 {
 		t := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		if t == nil || t.readonly {
+		if t == nil || t.Readonly() {
 			continue
 		}
-		t.readonly = true
+		t.protection = frozen
 		todo = append(todo, t.meta)
 		for key := Nil; ; {
 			k, v, more, _ := t.Next(key)

@@ -7,7 +7,7 @@ type Suspended struct {
 	state State
 	spare struct { // for the runs during the suspension
 		main  *Thread
-		reuse reuse
+		reuse *reuse
 	}
 	library struct {
 		settings Settings
@@ -42,7 +42,7 @@ func (s *State) Suspend(a *Suspended) {
 	}
 	if a.spare.main == nil {
 		s.bytes = noMemoryLimit // the stack does not count for the run
-		a.spare.main = newThread(s)
+		a.spare.main, a.spare.reuse = newThread(s), new(reuse)
 		a.spare.main.env = s.globals
 	}
 	s.main, s.cur, s.reuse = a.spare.main, a.spare.main, a.spare.reuse
@@ -53,6 +53,7 @@ func (s *State) Suspend(a *Suspended) {
 	kept.settings = s.TakeSettings()
 	kept.numbers, kept.values, kept.deepest = l.numbers, l.values, l.deepest
 	l.numbers, l.values, l.deepest = nil, nil, 0
+	l.forgetShapes()
 }
 
 // Resume continues a suspended script. No other script may be running.

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // interrupter suspends runs wherever OnSlice is called, at random, and runs other scripts in between.
@@ -165,12 +167,11 @@ func TestWaits(t *testing.T) {
 		}
 		_ = s.Run(p, nil)
 	}
-	for try := 0; try < 20 && !waited; try++ { // Go's scheduler sometimes runs that goroutine first, and then nothing waits
+	// Go's scheduler sometimes runs that goroutine first, and then the run does not wait.
+	testwait.For(t, "a run that is stopped while it waits", func() bool {
 		run("return string.rep('x', 1e6)")
-	}
-	if !waited {
-		t.Error("the host is not told that the run waits")
-	}
+		return waited
+	})
 	if run("for i = 1, 1e6 do end"); waited {
 		t.Error("the next run seems to wait")
 	}

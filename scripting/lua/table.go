@@ -13,7 +13,7 @@ import (
 // that position is needed.
 type Table struct {
 	header
-	readonly bool
+	protection protection
 	// absent is for metatables: it has a bit for each metamethod that is known to be missing.
 	absent   uint8
 	lsize    uint8 // log2 of the number of nodes
@@ -73,17 +73,13 @@ func (t *Table) numberPosition(f float64) *node {
 	return t.modPosition(uint32(b) + uint32(b>>32))
 }
 
-func (t *Table) stringPosition(s *String) *node {
-	return t.nodeAt(s.hashOf() & (1<<t.lsize - 1))
-}
-
 // mainPosition returns the node where key belongs.
 func (t *Table) mainPosition(key Value) *node {
 	switch {
 	case key.n > maxTag:
 		return t.numberPosition(key.Number())
 	case key.n == tagString:
-		return t.stringPosition(key.string())
+		return t.hashPosition(key.string().hashOf())
 	case key.n <= tagTrue:
 		return t.nodeAt(uint32(key.n-tagFalse) & (1<<t.lsize - 1))
 	case key.n == tagInt64:
@@ -144,7 +140,7 @@ func (t *Table) findFloat(f float64) *Value {
 }
 
 func (t *Table) findString(s *String) *Value {
-	n := t.stringPosition(s)
+	n := t.hashPosition(s.hashOf())
 	for {
 		if n.key.p == unsafe.Pointer(s) {
 			return &n.val
@@ -205,6 +201,9 @@ func (t *Table) GetInt(i int) Value { return *t.findInt(int64(i)) }
 // GetStr returns t[key] without metamethods.
 func (t *Table) GetStr(key string) Value { return *t.findText(key) }
 
+// HasHashPart reports whether t may have keys other than positive integers.
+func (t *Table) HasHashPart() bool { return t.node != unsafe.Pointer(&noNode) }
+
 // Set makes t[key] = v without metamethods. It raises an error if t is read-only or key is nil or NaN.
 func (t *Table) Set(s *State, key, v Value) {
 	t.checkWritable(s)
@@ -224,8 +223,8 @@ func (t *Table) SetStr(s *State, key string, v Value) {
 }
 
 func (t *Table) checkWritable(s *State) {
-	if t.readonly {
-		s.throwReadonly()
+	if t.protection != writable {
+		s.beforeProtectedWrite(t)
 	}
 }
 
@@ -253,65 +252,6 @@ func (t *Table) setText(s *State, key string, v Value) {
 		slot = t.newKey(s, s.internOrNew(key))
 	}
 	*slot = v.clean()
-}
-
-// newKey puts key, which is absent, into the hash part and returns the slot of its value.
-func (t *Table) newKey(s *State, key Value) *Value {
-	if key.n == tagNil {
-		s.throwRuntime("table index is nil")
-	}
-	if key.n > maxTag && key.Number() != key.Number() {
-		s.throwRuntime("table index is NaN")
-	}
-	key = plainKey(key)
-	if slot := t.appendSmall(s, key); slot != nil {
-		return slot
-	}
-	mp := t.mainPosition(key)
-	if mp.val.n != tagNil || mp == &noNode {
-		free := t.freeNode()
-		if free == nil {
-			t.rehash(s, key)
-			slot := t.find(key)
-			if slot == &noValue {
-				slot = t.newKey(s, key)
-			}
-			return slot
-		}
-		if other := t.mainPosition(mp.key); other != mp {
-			// The node here is out of its main position: move it to the free one.
-			for other.nextNode() != mp {
-				other = other.nextNode()
-			}
-			other.next = distance(other, free)
-			*free = *mp
-			if mp.next != 0 {
-				free.next = mp.next - distance(mp, free)
-				mp.next = 0
-			}
-			mp.val = Nil
-		} else {
-			// The node here is where it belongs: the new key goes to the free one.
-			free.next = 0
-			if mp.next != 0 {
-				free.next = mp.next - distance(mp, free)
-			}
-			mp.next = distance(mp, free)
-			mp = free
-		}
-	}
-	mp.key = key
-	return &mp.val
-}
-
-func (t *Table) freeNode() *node {
-	for t.lastFree > 0 {
-		t.lastFree--
-		if n := t.nodeAt(t.lastFree); n.key.n == tagNil {
-			return n
-		}
-	}
-	return nil
 }
 
 // rehash resizes both parts for the present keys and one more. The array part becomes the largest power of
@@ -570,4 +510,4 @@ func (t *Table) SetMetatable(m *Table) { t.meta = m }
 func (t *Table) Metatable() *Table { return t.meta }
 
 // Readonly reports whether writing to t raises an error.
-func (t *Table) Readonly() bool { return t.readonly }
+func (t *Table) Readonly() bool { return t.protection == frozen }

@@ -126,8 +126,13 @@ func (v Value) Number() float64 { return math.Float64frombits(^v.n) }
 // Bytes returns the bytes of the string that v is; v.IsString must hold. They must not be changed.
 func (v Value) Bytes() []byte { return (*String)(v.p).bytes() }
 
-// Str returns the text of the string that v is, without copying it; v.IsString must hold.
-func (v Value) Str() string { return (*String)(v.p).str() }
+// Str returns the text of the string that v is; v.IsString must hold. It copies only a Temporary string.
+func (v Value) Str() string {
+	if v.string().temporary {
+		return string(v.Bytes())
+	}
+	return v.string().str()
+}
 
 // Table returns the table that v is, nil if it is none.
 func (v Value) Table() *Table {
@@ -181,9 +186,10 @@ type header struct{ kind, mark uint8 }
 // pointers, so the garbage collector never scans it.
 type String struct {
 	header
-	hashed bool
-	hash   uint32
-	size   int
+	hashed    bool
+	temporary bool // see reuse.go
+	hash      uint32
+	size      int
 }
 
 const stringHeader = unsafe.Sizeof(String{})
@@ -199,20 +205,17 @@ var emptyString = func() *String {
 // else sees it.
 func allocString(n int) *String { return stringIn(make([]byte, stringRoom(n)), n) }
 
-// makeString is allocString for strings of any length. It charges for the bytes, and does not clear those of
-// a long one.
+// makeString is allocString for strings of any length. It charges for the bytes, and may not clear them.
 func (s *State) makeString(n int) *String {
 	s.chargeString(n)
-	size := stringRoom(n)
-	var b []byte
-	switch {
-	case size <= maxShort:
-		return stringIn(s.shortRoom(size), n)
-	case size < leastReused:
-		b = allotBytes(s, size)
-	default:
-		b = s.longBytes(size)
+	if str := s.reuse.string(n); str != nil {
+		return str
 	}
+	size := stringRoom(n)
+	if size <= maxShort {
+		return stringIn(s.shortRoom(size), n)
+	}
+	b := allotBytes(s, size)
 	clear(b[:stringHeader])
 	return stringIn(b, n)
 }
@@ -229,7 +232,7 @@ func stringIn(b []byte, n int) *String {
 	return s
 }
 
-// The first short strings of a run are cut from blocks, which takes a fifth of the time of an allocation. A
+// Short strings that are not reused are cut from blocks, which takes a fifth of the time of an allocation. A
 // block lives as long as any of its strings, so a script could keep many times the memory that it is charged
 // for. That is why a run's blocks are limited to 1/64 of its memory budget.
 const (

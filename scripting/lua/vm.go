@@ -156,12 +156,12 @@ func (t *Thread) run() (yielded bool) {
 						continue
 					}
 					// A new key whose main position has never been used, as in a constructor.
-					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.readonly {
+					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.protection != writable {
 						goto setSlow
 					}
 					n.key = key.value()
 				}
-				if (n.val.n != tagNil || o.meta == nil) && !o.readonly {
+				if (n.val.n != tagNil || o.meta == nil) && o.protection == writable {
 					o.absent = 0
 					from := base
 					if uint8(i) == fastSetFieldK {
@@ -187,7 +187,7 @@ func (t *Thread) run() (yielded bool) {
 						goto setSlow
 					}
 					slot := o.slot(uint32(n - 1))
-					if slot.n == tagNil && o.meta != nil || o.readonly {
+					if slot.n == tagNil && o.meta != nil || o.protection != writable {
 						goto setSlow
 					}
 					from := base

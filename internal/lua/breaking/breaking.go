@@ -169,6 +169,9 @@ func compareFlags(old, now *function, readers string) (changes []string) {
 	if only(old, now, "allow-cross-slot-keys") {
 		changes = append(changes, "the flag allow-cross-slot-keys was removed, so calls that use several slots would fail")
 	}
+	if only(now, old, "check-keys") {
+		changes = append(changes, "the flag check-keys was added, so calls with a key prefix or other keys than the templates' would fail")
+	}
 	if only(now, old, "no-cluster") {
 		changes = append(changes, "the flag no-cluster was added, so calls in a cluster would fail")
 	}

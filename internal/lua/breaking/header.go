@@ -99,6 +99,9 @@ func compareInput(old, now scripts.Param) (changes []string) {
 	} else if old.Template != "" && now.Template != old.Template {
 		changes = append(changes, "changed its template from "+old.Template+" to "+now.Template)
 	}
+	if now.Caller && !old.Caller {
+		changes = append(changes, "must now be the caller's user name")
+	}
 	if old.Repeated && !now.Repeated {
 		changes = append(changes, "no longer takes several values")
 	}

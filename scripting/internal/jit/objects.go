@@ -42,10 +42,13 @@ func (v Value) integer() bool {
 	return f >= -1<<intBits && f < 1<<intBits && number(float64(int64(f))).N == v.N
 }
 
+// Frozen is the Protection of a table that never changes. Other protected tables may.
+const Frozen = 1
+
 // Table is a Lua table.
 type Table struct {
 	_             [2]byte
-	Readonly      bool
+	Protection    uint8 // 0: a write needs no check
 	Absent, Lsize uint8
 	_, Asize, _   uint32
 	Arr, Node     unsafe.Pointer
@@ -166,13 +169,13 @@ const (
 	valueSize = int32(unsafe.Sizeof(Value{}))
 	valueTag  = int32(unsafe.Offsetof(Value{}.N))
 
-	tableReadonly = int32(unsafe.Offsetof(Table{}.Readonly))
-	tableAbsent   = int32(unsafe.Offsetof(Table{}.Absent))
-	tableLsize    = int32(unsafe.Offsetof(Table{}.Lsize))
-	tableAsize    = int32(unsafe.Offsetof(Table{}.Asize))
-	tableArr      = int32(unsafe.Offsetof(Table{}.Arr))
-	tableNode     = int32(unsafe.Offsetof(Table{}.Node))
-	tableMeta     = int32(unsafe.Offsetof(Table{}.Meta))
+	tableProtection = int32(unsafe.Offsetof(Table{}.Protection))
+	tableAbsent     = int32(unsafe.Offsetof(Table{}.Absent))
+	tableLsize      = int32(unsafe.Offsetof(Table{}.Lsize))
+	tableAsize      = int32(unsafe.Offsetof(Table{}.Asize))
+	tableArr        = int32(unsafe.Offsetof(Table{}.Arr))
+	tableNode       = int32(unsafe.Offsetof(Table{}.Node))
+	tableMeta       = int32(unsafe.Offsetof(Table{}.Meta))
 
 	nodeSize = int32(unsafe.Sizeof(Node{}))
 	nodeKey  = int32(unsafe.Offsetof(Node{}.Key))

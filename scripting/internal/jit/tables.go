@@ -146,7 +146,7 @@ func (t *trace) lookupString(table place, sample *Table, key value, node *Node) 
 
 // builtin returns a field that never changes: an intrinsic or a standard library in a read-only table.
 func (t *trace) builtin(table *Table, key value) (value, bool) {
-	if table != nil && table.Readonly && key.constant() && key.kind == isString {
+	if table != nil && table.Protection == Frozen && key.constant() && key.kind == isString {
 		v := t.sampleAt(t.vm.Find(table, key.sample))
 		if intrinsicOf(v) != NoIntrinsic || v.N == TagTable && slices.Contains(t.vm.Libraries[:], (*Table)(v.P)) {
 			return t.literal(v), true
@@ -209,8 +209,8 @@ func (t *trace) setIndex(object, key, v value) {
 		t.op(cmp, ax, cx)
 		t.delegate(equal, "it adds a key to a table")
 	}
-	t.require(!sample.Readonly, "a table is read-only")
-	t.unary(cmpImm8, field(table, tableReadonly), 0)
+	t.require(sample.Protection == 0, "a table is read-only")
+	t.unary(cmpImm8, field(table, tableProtection), 0)
 	t.guard(notEqual)
 	if sample.Meta == nil {
 		t.guardNoMetatable(table)

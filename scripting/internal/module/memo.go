@@ -91,6 +91,7 @@ func (hs *API) memo(c *lua.Call) int {
 		c.ArgError(2, "the function must return a string")
 	}
 	if keeps && len(v.Bytes()) <= memoBytes/4 {
+		hs.state.KeepAlive() // otherwise a function of a later run could get the address of f
 		hs.memos.keep(sum, memo{f, string(v.Bytes())})
 	}
 	return c.Return1(v)

@@ -89,6 +89,7 @@ function redis.debug(...) end
 ---| 'no-cluster' # it refuses to run in a cluster
 ---| 'allow-cross-slot-keys' # its keys may be in several slots
 ---| 'rollback' # evald: an error rolls back its writes
+---| 'check-keys' # evald: the server refuses keys other than those of the templates in the function's header
 ---| 'run-as-owner' # evald: it has the permissions of its library's owner, not of its caller
 
 ---Registers a function that clients call with FCALL. Call it at load time.

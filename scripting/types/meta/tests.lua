@@ -44,10 +44,11 @@ clock = {}
 ---@return any error
 function clock.advance(ms) end
 
----Returns `call`, `fcall`, `eval`, `start` and `watch` of a user with these rules: `user('+@read ~stock:*')`.
+---Returns `call`, `fcall`, `eval`, `start`, `watch` and the subscribing functions of a user with these rules: `user('+@read ~stock:*')`.
 ---@param rules string as ACL SETUSER takes them
+---@param name? string the name of the new user
 ---@return redis
-function user(rules) end
+function user(rules, name) end
 
 ---In tests: calls a function of a library.
 ---@param name string
@@ -80,6 +81,28 @@ function watch.changed() end
 ---@param args? string|number|(string|number)[]
 ---@return Watch
 function redis.watch(name, keys, args) end
+
+---@class Subscription
+local subscription = {}
+
+---Returns the messages that have been published since the last call. For a pattern, each is `{channel, message}`.
+---@return any[]
+function subscription.messages() end
+
+---In tests: subscribes to a channel.
+---@param channel string
+---@return Subscription
+function redis.subscribe(channel) end
+
+---In tests: subscribes to the channels that match a pattern.
+---@param pattern string
+---@return Subscription
+function redis.psubscribe(pattern) end
+
+---In tests: subscribes to a shard channel.
+---@param channel string
+---@return Subscription
+function redis.ssubscribe(channel) end
 
 ---@class Started
 local started = {}

@@ -1,0 +1,6 @@
+//go:build !luapoison
+
+package lua
+
+// poisonBuild is false in releases: see reuse_poison.go.
+const poisonBuild = false
