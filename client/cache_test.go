@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestGetManyRenewsAndDecodes(t *testing.T) {
@@ -12,7 +14,7 @@ func TestGetManyRenewsAndDecodes(t *testing.T) {
 	entry := cache.entries("g", []string{"a"})[0]
 	got, err := cache.GetMany(ctx, "g", []string{"a"}, func(context.Context, []string) (map[string]any, error) {
 		first := c.rdb.HGet(ctx, entry, "l").Val()
-		eventually(t, "a renewal", func() bool { return c.rdb.HGet(ctx, entry, "l").Val() > first })
+		testwait.For(t, "a renewal", func() bool { return c.rdb.HGet(ctx, entry, "l").Val() > first })
 		return map[string]any{"a": 1}, nil
 	})
 	if err != nil || got["a"] != float64(1) {

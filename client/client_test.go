@@ -20,6 +20,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
 
@@ -34,6 +35,13 @@ func runAll(m *testing.M) int {
 	return checkCoverage(runServed(m))
 }
 
+// TestServerIsAvailable is the only test that runs without a server. Its skip reports that the others did not run.
+func TestServerIsAvailable(t *testing.T) {
+	if *server == "" {
+		t.Skip("the Go client's tests need redis-server on PATH")
+	}
+}
+
 func runServed(m *testing.M) int {
 	flag.Parse()
 	if *server != "" {
@@ -41,8 +49,8 @@ func runServed(m *testing.M) int {
 	}
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {
-		fmt.Println("SKIPPED: the client's tests need redis-server on PATH, or a server as -args -server HOST:PORT")
-		os.Exit(0)
+		flag.Set("test.run", "^TestServerIsAvailable$")
+		return m.Run()
 	}
 	port, release, err := proctest.ReservePort()
 	if err != nil {
@@ -65,11 +73,10 @@ func runServed(m *testing.M) int {
 	defer func() { cmd.Process.Kill(); cmd.Wait() }()
 	rdb := redis.NewClient(&redis.Options{Addr: *server})
 	defer rdb.Close()
-	for range 2000 {
+	for range testwait.Polls() {
 		if rdb.Ping(context.Background()).Err() == nil {
 			return m.Run()
 		}
-		<-time.After(5 * time.Millisecond)
 	}
 	fmt.Println("redis-server does not answer")
 	return 1
@@ -93,19 +100,6 @@ func both(t *testing.T, f func(t *testing.T, c *Client)) {
 var names atomic.Int64
 
 func name() string { return fmt.Sprint("test", names.Add(1)) }
-
-// eventually waits until ok, polling.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(60 * time.Second)
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatal("never: " + what)
-		case <-time.After(time.Millisecond):
-		}
-	}
-}
 
 func TestEnsureLoadsWhatDiffers(t *testing.T) {
 	ctx := t.Context()
@@ -144,7 +138,7 @@ func TestRegression28Flush(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				case <-time.After(3 * time.Millisecond):
+				case <-time.After(testwait.Workload(3 * time.Millisecond)):
 				}
 			}
 		}()
@@ -188,7 +182,7 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 			t.Fatal(err)
 		}
 		// The server may still be running what it was sent.
-		eventually(t, "the call that was sent is counted", func() bool {
+		testwait.For(t, "the call that was sent is counted", func() bool {
 			res, err := NewLimiter(c).Peek(ctx, id, limit)
 			return err == nil && res.Remaining <= 98
 		})
@@ -332,7 +326,7 @@ func startCluster(t *testing.T) []string {
 		}
 	}
 	for _, n := range nodes {
-		eventually(t, "the cluster is complete", func() bool {
+		testwait.For(t, "the cluster is complete", func() bool {
 			info := n.ClusterInfo(ctx).Val()
 			return strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3") && strings.Contains(info, "cluster_size:3")
 		})

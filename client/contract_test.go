@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
 
@@ -137,8 +138,9 @@ func isOf(unit, value string) bool {
 }
 
 // checkCoverage demands that every function of the library has a typed call and the tests make it. It returns the process's exit code.
+// It applies with -skip too, because make test-all and make race pass that flag for other packages' tests.
 func checkCoverage(code int) int {
-	if code != 0 || flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.list").Value.String() != "" || flag.Lookup("test.skip").Value.String() != "" {
+	if code != 0 || *shards != "" || flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.list").Value.String() != "" {
 		return code
 	}
 	for _, lib := range scripts.Libraries() {
@@ -203,7 +205,7 @@ func TestLatchAndBarrier(t *testing.T) {
 				t.Fatal(left, err)
 			}
 		}
-		short, cancel := context.WithTimeout(ctx, 5*time.Millisecond)
+		short, cancel := context.WithTimeout(ctx, testwait.Workload(5*time.Millisecond))
 		defer cancel()
 		if err := l.Wait(short); err == nil {
 			t.Fatal("the latch is not open")
@@ -351,7 +353,7 @@ func TestFurtherCalls(t *testing.T) {
 			t.Fatal("boards of two groups")
 		}
 
-		cache := NewCache[string](c, CacheOptions{Group: id, Sample: 1})
+		cache := NewCache[string](c, CacheOptions{Group: id, Sample: 1, Timeout: time.Minute})
 		if _, _, err := cache.Read(ctx, "k"); err != ErrNotFound {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -232,7 +233,7 @@ type Standing struct {
 	Rank       int64
 	Score      float64
 	Total      int64
-	Percentile float64 // share of the others it beats, 0 to 100
+	Percentile float64 // share of the others that it beats or ties, 0 to 100. [Board.StrictlyBeats] leaves out the ties
 }
 
 // Rank returns a member's standing, or ErrNotFound if the member is not on the board.
@@ -246,6 +247,22 @@ func (b *Board) Rank(ctx context.Context, member string) (Standing, error) {
 		return Standing{}, ErrNotFound
 	}
 	return Standing{Rank: rank, Score: r.score(), Total: r.int(), Percentile: float64(r.int()) / 100}, r.err
+}
+
+// StrictlyBeats returns the share (0 to 100) of the other members that have a worse score, or ErrNotFound if the member is not on the
+// board. It needs the library of 0.6.0 or later.
+func (b *Board) StrictlyBeats(ctx context.Context, member string) (float64, error) {
+	if b.o.legacy() {
+		return 0, errors.New("StrictlyBeats needs a board without the deprecated options")
+	}
+	share, err := onBoards(ctx, []*Board{b}, func(keys []string) (int64, error) { return b.c.integer(ctx, "lb_beats", keys, member) })
+	if err != nil {
+		return 0, err
+	}
+	if share < 0 {
+		return 0, ErrNotFound
+	}
+	return float64(share) / 100, nil
 }
 
 // Around reads the rows around a member, filled up at the ends of the board, and the member's index among them.
@@ -369,8 +386,8 @@ const (
 )
 
 // MergeFrom fills the board anew from others of its group. Each score is multiplied by its board's weight (nil:
-// 1 each). MergeFrom returns how many members the board has. If a board has metadata, dense ranks or first-come ties,
-// the sources may have up to 1000 members together.
+// 1 each). MergeFrom returns how many members the board has, which is at most its cap. If a board has metadata, dense ranks or
+// first-come ties, the sources may have up to 1000 members together.
 func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sources ...*Board) (int64, error) {
 	args := []any{string(how)}
 	for i := range sources {

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
 
@@ -56,7 +57,7 @@ func TestClientsOfTwoVersionsRace(t *testing.T) {
 	state, _ := c.versions.Load("lock")
 	state.(*versionCheck).due.Store(1) // the interval has passed
 	inspect()
-	eventually(t, "the downgrade is repaired", func() bool { return version() == scripts.Version })
+	testwait.For(t, "the downgrade is repaired", func() bool { return version() == scripts.Version })
 }
 
 func TestFirstCallUpgradesEveryPrimary(t *testing.T) {

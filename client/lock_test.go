@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var quick = LockOptions{TTL: 2 * time.Second, MinWait: time.Millisecond, MaxWait: 5 * time.Millisecond}
@@ -96,7 +97,7 @@ func TestWaitEndsWithContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Release(t.Context())
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Workload(20*time.Millisecond))
 		defer cancel()
 		if _, err := NewMutex(c, n, quick).Lock(ctx); !errors.Is(err, ErrTaken) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
@@ -109,9 +110,10 @@ func TestWaitEndsWithContext(t *testing.T) {
 
 // The holder is told when the lock is taken away, by the end of its context.
 func TestLossEndsContext(t *testing.T) {
+	t.Parallel()
 	both(t, func(t *testing.T, c *Client) {
 		n := name()
-		m := NewMutex(c, n, LockOptions{TTL: 60 * time.Millisecond})
+		m := NewMutex(c, n, LockOptions{TTL: quick.TTL})
 		err := m.Do(t.Context(), func(ctx context.Context, l *Lock) error {
 			by, previous, err := NewMutex(c, n, LockOptions{}).Force(t.Context())
 			if err != nil || previous != l.Token() || by.Fence() <= l.Fence() {
@@ -138,18 +140,19 @@ func TestLossEndsContext(t *testing.T) {
 
 // Renewal keeps a lock longer than its TTL, and ends at MaxLife.
 func TestRenewalAndMaxLife(t *testing.T) {
+	t.Parallel()
 	both(t, func(t *testing.T, c *Client) {
 		n := name()
-		l, err := NewMutex(c, n, LockOptions{TTL: 200 * time.Millisecond, MaxLife: 800 * time.Millisecond}).TryLock(t.Context())
+		l, err := NewMutex(c, n, LockOptions{TTL: quick.TTL, MaxLife: 4 * quick.TTL}).TryLock(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		start := time.Now()
 		<-l.Context().Done()
-		if held := time.Since(start); held < 400*time.Millisecond || !errors.Is(context.Cause(l.Context()), ErrLost) {
+		if held := time.Since(start); held < 2*quick.TTL || !errors.Is(context.Cause(l.Context()), ErrLost) {
 			t.Fatalf("held for %v, then %v", held, context.Cause(l.Context()))
 		}
-		eventually(t, "the server frees it", func() bool {
+		testwait.For(t, "the server frees it", func() bool {
 			s, err := NewMutex(c, n, quick).Inspect(t.Context())
 			return err == nil && !s.Held
 		})
@@ -208,12 +211,11 @@ func TestEveryKindRenews(t *testing.T) {
 		for kind, k := range kinds {
 			wg.Go(func() {
 				err := k.do(t.Context(), func(ctx context.Context, l *Lock) error {
-					for hook.of(k.renewal).Load() < k.calls {
-						select {
-						case <-ctx.Done():
-							return context.Cause(ctx)
-						case <-time.After(time.Millisecond):
-						}
+					if !testwait.Until(func() bool { return hook.of(k.renewal).Load() >= k.calls || ctx.Err() != nil }) {
+						return errors.New("timed out waiting for the renewals")
+					}
+					if ctx.Err() != nil {
+						return context.Cause(ctx)
 					}
 					if used, err := sem.InUse(ctx); kind == "semaphore" && (used != 2 || err != nil) {
 						return fmt.Errorf("%d permits in use: %w", used, err)
@@ -237,7 +239,7 @@ func TestFairWaiterLeaves(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Workload(20*time.Millisecond))
 		defer cancel()
 		if _, err := NewFairMutex(c, n, quick).Lock(ctx); !errors.Is(err, ErrTaken) {
 			t.Fatal(err)
@@ -278,11 +280,12 @@ func TestReentrantLostAcquisition(t *testing.T) {
 
 // Regression 5 of the specification: a renewal fails once (sent or unsent), and the next one succeeds.
 func TestRegression05RenewalFailsOnce(t *testing.T) {
+	t.Parallel()
 	for _, sent := range []bool{true, false} {
 		c, n := dial(t, Options{}), name()
 		hook := &failing{function: "lock_extend"}
 		c.rdb.AddHook(hook)
-		l, err := NewMutex(c, n, LockOptions{TTL: 150 * time.Millisecond}).TryLock(t.Context())
+		l, err := NewMutex(c, n, LockOptions{TTL: quick.TTL}).TryLock(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -294,7 +297,7 @@ func TestRegression05RenewalFailsOnce(t *testing.T) {
 		select {
 		case <-l.Context().Done():
 			t.Fatalf("sent=%v: lost: %v", sent, context.Cause(l.Context()))
-		case <-time.After(400 * time.Millisecond): // longer than the TTL
+		case <-time.After(testwait.Workload(3 * quick.TTL)):
 		}
 		if err := l.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -335,7 +338,7 @@ func TestReentrantCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		taken := func() bool {
-			short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+			short, cancel := context.WithTimeout(ctx, testwait.Workload(10*time.Millisecond))
 			defer cancel()
 			l, err := other.Lock(short)
 			if err == nil {
@@ -398,7 +401,7 @@ func TestRedlock(t *testing.T) {
 		}
 		clients = append(clients, c)
 	}
-	o := LockOptions{TTL: 3 * time.Second, MinWait: time.Millisecond, MaxWait: 10 * time.Millisecond}
+	o := LockOptions{TTL: time.Minute, MinWait: time.Millisecond, MaxWait: 10 * time.Millisecond}
 	m := NewRedlock(clients, n, o)
 	// All ways in which others may hold the lock on some of the servers.
 	for mask := range 8 {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func loggingOptions() (Options, *strings.Builder) {
@@ -72,7 +74,7 @@ func TestLimitHTTPWarnsAboutSharedKeys(t *testing.T) {
 // A waiter that polls once an hour gets the lock only through the prefixed channel.
 func TestPrefixWakesWaiters(t *testing.T) {
 	if *shards != "" {
-		t.Skip("PUBSUB SHARDNUMSUB asks only one node")
+		t.Skip("not applicable: PUBSUB SHARDNUMSUB asks only one node")
 	}
 	c, n := dial(t, Options{Prefix: "shop"}), name()
 	m := NewMutex(c, n, LockOptions{TTL: time.Hour, MinWait: time.Hour})
@@ -83,7 +85,7 @@ func TestPrefixWakesWaiters(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- m.Do(t.Context(), func(context.Context, *Lock) error { return nil }) }()
 	channel := "shop:lock:{" + n + "}:free"
-	eventually(t, "a subscriber", func() bool { return c.rdb.PubSubShardNumSub(t.Context(), channel).Val()[channel] == 1 })
+	testwait.For(t, "a subscriber", func() bool { return c.rdb.PubSubShardNumSub(t.Context(), channel).Val()[channel] == 1 })
 	if err := errors.Join(held.Release(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}

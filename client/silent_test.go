@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A valve holds bytes back while it is shut, and closes no connection.
@@ -30,7 +31,8 @@ func (v *valve) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// dialSilent returns a client with go-redis's default options, behind a proxy that can go silent.
+// dialSilent returns a client behind a proxy that can go silent. As by default, go-redis ignores contexts while it reads. Its read timeout
+// is longer than any TTL here, so that it cannot make a test pass.
 func dialSilent(t *testing.T, addr string) (c *Client, requests, replies *valve) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -53,7 +55,7 @@ func dialSilent(t *testing.T, addr string) (c *Client, requests, replies *valve)
 			}
 		}
 	}()
-	c = New(redis.NewClient(&redis.Options{Addr: ln.Addr().String()}), Options{})
+	c = New(redis.NewClient(&redis.Options{Addr: ln.Addr().String(), ReadTimeout: 2 * testwait.Timeout}), Options{})
 	t.Cleanup(func() { ln.Close(); c.rdb.Close() })
 	if err := c.Ensure(t.Context()); err != nil {
 		t.Fatal(err)
@@ -62,8 +64,11 @@ func dialSilent(t *testing.T, addr string) (c *Client, requests, replies *valve)
 }
 
 // eachKind runs f for every kind of lock at once. holder acquires it through the proxy, and rival directly.
-func eachKind(t *testing.T, ttl time.Duration, f func(t *testing.T, holder, rival func() (*Lock, error), requests, replies *valve)) {
+// The Redlock has the TTL redTTL.
+func eachKind(t *testing.T, ttl, redTTL time.Duration, f func(t *testing.T, holder, rival func() (*Lock, error), in, out *valve)) {
 	ctx, o := t.Context(), LockOptions{TTL: ttl, MinWait: 5 * time.Millisecond, MaxWait: 20 * time.Millisecond}
+	red := o
+	red.TTL = redTTL
 	kinds := map[string]func(c *Client, n string) (*Lock, error){
 		"mutex":     func(c *Client, n string) (*Lock, error) { return NewMutex(c, n, o).Lock(ctx) },
 		"multi":     func(c *Client, n string) (*Lock, error) { return NewMultiMutex(c, n, []string{"a", "b"}, o).Lock(ctx) },
@@ -73,7 +78,7 @@ func eachKind(t *testing.T, ttl time.Duration, f func(t *testing.T, holder, riva
 		"read":      func(c *Client, n string) (*Lock, error) { return NewRWMutex(c, n, o).RLock(ctx) },
 		"semaphore": func(c *Client, n string) (*Lock, error) { return NewSemaphore(c, n, 1, o).Acquire(ctx, 1) },
 		"election":  func(c *Client, n string) (*Lock, error) { return NewElection(c, n, "", o).Campaign(ctx, nil) },
-		"redlock":   func(c *Client, n string) (*Lock, error) { return NewRedlock([]*Client{c}, n, o).Lock(ctx) },
+		"redlock":   func(c *Client, n string) (*Lock, error) { return NewRedlock([]*Client{c}, n, red).Lock(ctx) },
 	}
 	var wg sync.WaitGroup
 	for kind, holder := range kinds {
@@ -91,8 +96,12 @@ func eachKind(t *testing.T, ttl time.Duration, f func(t *testing.T, holder, riva
 	wg.Wait()
 }
 
+// redlockTTL is long, because a Redlock gives a server only a twentieth of it to reply.
+const redlockTTL = 15 * time.Second
+
 func TestSilentHolderStopsFirst(t *testing.T) {
-	eachKind(t, 1500*time.Millisecond, func(t *testing.T, holder, rival func() (*Lock, error), requests, _ *valve) {
+	t.Parallel()
+	eachKind(t, 1500*time.Millisecond, redlockTTL, func(t *testing.T, holder, rival func() (*Lock, error), requests, _ *valve) {
 		a, err := holder()
 		if err != nil {
 			t.Fatal(err)
@@ -113,14 +122,14 @@ func TestSilentHolderStopsFirst(t *testing.T) {
 }
 
 func TestLateGrantIsNoLock(t *testing.T) {
-	eachKind(t, 100*time.Millisecond, func(t *testing.T, holder, _ func() (*Lock, error), _, replies *valve) {
-		time.AfterFunc(400*time.Millisecond, replies.shut(t))
+	eachKind(t, 100*time.Millisecond, 100*time.Millisecond, func(t *testing.T, holder, _ func() (*Lock, error), _, replies *valve) {
+		time.AfterFunc(testwait.Workload(400*time.Millisecond), replies.shut(t))
 		if _, err := holder(); err == nil {
 			t.Error("acquired a lock that has expired")
 		}
 	})
 	c, _, replies := dialSilent(t, *server)
-	time.AfterFunc(200*time.Millisecond, replies.shut(t))
+	time.AfterFunc(testwait.Workload(200*time.Millisecond), replies.shut(t))
 	_, _, err := c.Idempotent(t.Context(), name(), "f", 50*time.Millisecond, time.Minute,
 		func(context.Context) (string, string, error) { return "", "", errors.New("it ran") })
 	if !errors.Is(err, ErrLost) {
@@ -129,6 +138,7 @@ func TestLateGrantIsNoLock(t *testing.T) {
 }
 
 func TestRedlockWithASilentServer(t *testing.T) {
+	t.Parallel()
 	var clients []*Client
 	for i := range 3 {
 		c, requests, _ := dialSilent(t, redistest.Start(t))
@@ -137,14 +147,13 @@ func TestRedlockWithASilentServer(t *testing.T) {
 			requests.shut(t)
 		}
 	}
-	const ttl = 1500 * time.Millisecond
-	l, err := NewRedlock(clients, name(), LockOptions{TTL: ttl}).TryLock(t.Context())
+	l, err := NewRedlock(clients, name(), LockOptions{TTL: redlockTTL}).TryLock(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-l.Context().Done():
-	case <-time.After(ttl): // only renewals keep it so long
+	case <-time.After(testwait.Workload(redlockTTL)): // only renewals keep it so long
 	}
 	if err := l.Release(t.Context()); err != nil {
 		t.Fatal(err)
@@ -168,9 +177,9 @@ func TestSilentCallsEndWithContext(t *testing.T) {
 	} {
 		c, _, replies := dialSilent(t, *server)
 		replies.shut(t)
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Workload(20*time.Millisecond))
 		start := time.Now()
-		if err := call(ctx, c); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) > 2*time.Second {
+		if err := call(ctx, c); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) > testwait.Promised(2*time.Second) {
 			t.Errorf("%s: %v after %v", kind, err, time.Since(start))
 		}
 		cancel()
@@ -194,9 +203,8 @@ func TestLateSetKeepsLaterValue(t *testing.T) {
 	version := func() string { return direct.rdb.HGet(ctx, cache.key(key), "g").Val() }
 	before := version()
 	open()
-	for start := time.Now(); version() == before && time.Since(start) < 5*time.Second; { // it arrives, if it was sent in time
-		<-time.After(2 * time.Millisecond)
-	}
+	end := time.Now().Add(testwait.Workload(5 * time.Second)) // it arrives only if it was sent in time
+	testwait.Until(func() bool { return version() != before || time.Now().After(end) })
 	if v, err := cache.Get(ctx, key, func(context.Context) (string, error) { return "new", nil }); v != "new" {
 		t.Fatal(v, err)
 	}

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestLimiter(t *testing.T) {
@@ -148,6 +150,12 @@ func TestBoard(t *testing.T) {
 		if st, err := week.Rank(ctx, "ann"); err != nil || st != (Standing{2, 5, 4, 33.33}) {
 			t.Fatal(st, err)
 		}
+		if share, err := week.StrictlyBeats(ctx, "bob"); err != nil || share != 66.66 {
+			t.Fatalf("StrictlyBeats of a tied leader = %v, %v; want 66.66", share, err)
+		}
+		if _, err := week.StrictlyBeats(ctx, "eve"); !errors.Is(err, ErrNotFound) {
+			t.Fatalf("StrictlyBeats of an absent member: %v, want ErrNotFound", err)
+		}
 		if _, err := week.Rank(ctx, "eve"); !errors.Is(err, ErrNotFound) {
 			t.Fatal(err)
 		}
@@ -224,7 +232,8 @@ func TestSessions(t *testing.T) {
 		if _, err := s.PopFlash(ctx, got, "notice"); !errors.Is(err, ErrNotFound) {
 			t.Fatal(err)
 		}
-		<-time.After(2 * time.Millisecond) // sessions of one millisecond have no order of age
+		created := time.Now().UnixMilli() // sessions of one millisecond have no order of age
+		testwait.For(t, "a later millisecond", func() bool { return time.Now().UnixMilli() > created+1 })
 		b, evicted, err := s.Create(ctx, user, nil)
 		if err != nil || len(evicted) != 0 {
 			t.Fatal(evicted, err)
@@ -375,7 +384,7 @@ func TestCache(t *testing.T) {
 		var loads atomic.Int64
 		load := func(ctx context.Context) (string, error) {
 			loads.Add(1)
-			<-time.After(20 * time.Millisecond) // as long as a database takes
+			time.Sleep(testwait.Workload(20 * time.Millisecond)) // as long as a database takes
 			return "value", nil
 		}
 		var wg sync.WaitGroup
@@ -412,7 +421,7 @@ func TestCache(t *testing.T) {
 			t.Fatal(v, err)
 		}
 		never := func(context.Context) (string, error) { return "", errors.New("loaded") }
-		eventually(t, "the newer value", func() bool { v, _ := cache.Get(ctx, key, never); return v == "newer" })
+		testwait.For(t, "the newer value", func() bool { v, _ := cache.Get(ctx, key, never); return v == "newer" })
 		if v, refresh, err := cache.Early(ctx, key, 0); v != "newer" || refresh || err != nil {
 			t.Fatal(v, refresh, err)
 		}
@@ -581,7 +590,7 @@ func TestCacheGetMany(t *testing.T) {
 		var asked atomic.Int64
 		load := func(ctx context.Context, keys []string) (map[string]int, error) {
 			asked.Add(int64(len(keys)))
-			<-time.After(10 * time.Millisecond)
+			time.Sleep(testwait.Workload(10 * time.Millisecond))
 			out := map[string]int{}
 			for _, k := range keys {
 				if k != "none" {

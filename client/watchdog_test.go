@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 type fakeRequest = func(ctx context.Context) error
@@ -70,7 +72,7 @@ func TestSilenceAfterABacklogBecomesAnOutage(t *testing.T) {
 		if err := g.check(t.Context(), "ann", unanswered, unanswered); !errors.Is(err, errOverloaded) {
 			t.Errorf("right after the backlog: %v, want %v", err, errOverloaded)
 		}
-		<-time.After((maxBacklog - 1) * defaultTimeout)
+		time.Sleep(testwait.Virtual((maxBacklog - 1) * defaultTimeout))
 		if err := g.check(t.Context(), "ann", unanswered, unanswered); !isOutage(err) {
 			t.Errorf("later: %v, want an outage", err)
 		}
@@ -90,8 +92,8 @@ func TestSilentShardIsAnOutageWhileOthersReply(t *testing.T) {
 			}
 		})
 		for range 2 * maxTimeouts {
-			start := time.Now()
-			if err := g.check(ctx, "ann", unanswered, unanswered); !isOutage(err) || time.Since(start) > defaultTimeout+3*tickInterval {
+			start, limit := time.Now(), testwait.Virtual(defaultTimeout+3*tickInterval)
+			if err := g.check(ctx, "ann", unanswered, unanswered); !isOutage(err) || time.Since(start) > limit {
 				t.Errorf("%v after %v, want an outage after %v", err, time.Since(start), defaultTimeout)
 			}
 		}
@@ -105,7 +107,7 @@ func TestBreakerOfAnOldOutageLetsNoBurstPass(t *testing.T) {
 		for range maxTimeouts {
 			g.run(t.Context(), unanswered)
 		}
-		<-time.After(time.Minute)
+		time.Sleep(testwait.Virtual(time.Minute))
 		var wg sync.WaitGroup
 		var skipped atomic.Int32
 		for range 100 {

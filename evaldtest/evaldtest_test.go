@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -163,13 +164,9 @@ func TestClose(t *testing.T) {
 			t.Error("a closed server takes connections")
 		}
 	}
-	for late := time.After(10 * time.Second); runtime.NumGoroutine() > before; runtime.Gosched() {
-		select {
-		case <-late:
-			all := make([]byte, 1<<20)
-			t.Fatalf("goroutines are left:\n%s", all[:runtime.Stack(all, true)])
-		default:
-		}
+	if !testwait.Until(func() bool { return runtime.NumGoroutine() <= before }) {
+		all := make([]byte, 1<<20)
+		t.Fatalf("goroutines are left:\n%s", all[:runtime.Stack(all, true)])
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/evald/evald/internal/wire/safecall"
+	"github.com/evald/evald/internal/wire"
 	"github.com/evald/evald/scripts"
 )
 
@@ -60,7 +60,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 		return nil, err
 	}
 	funcs := template.FuncMap{
-		"camel": camel, "pascal": pascal, "comment": comment, "safecall": safecall.Source,
+		"camel": camel, "pascal": pascal, "comment": comment, "safecall": wire.SafecallSource,
 		"version":  func() string { return scripts.Version },
 		"plain":    func(list []scripts.Param) []scripts.Param { return split(list).plain },
 		"optional": func(list []scripts.Param) []scripts.Param { return split(list).optional },

@@ -26,7 +26,7 @@ var (
 )
 
 func scriptFlags() []string {
-	return []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "rollback"}
+	return []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "rollback", "run-as-owner", "check-keys"}
 }
 
 // order returns the names of a header's fields, in their order.
@@ -239,7 +239,7 @@ func (p *Pattern) set(f field) (err error) {
 	case "key":
 		p.Keys, err = addKeys(p.Keys, f.value)
 	case "arg":
-		p.Args, err = addInput(p.Args, f.value, argUnits(), choiceRE.MatchString)
+		p.Args, err = addArg(p.Args, f.value)
 	case "reply":
 		err = p.Reply.add(f.value)
 	case "error":

@@ -16,7 +16,7 @@ import (
 )
 
 // Version is the version of the pattern library; `<area>_version` returns it.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 //go:embed shared/*.lua legacy/*.lua lock/*.lua lock/*.cases lock/shared/*.lua
 //go:embed ratelimit/*.lua ratelimit/*.cases ratelimit/shared/*.lua
@@ -128,7 +128,8 @@ func buildLibrary(fsys fs.FS, a area) (Library, error) {
 }
 
 // partFunction is the Lua function that takes the functions of a library for redis.require. FCALL gives a function
-// strings, and makes an error of an error reply; part does both for other callers.
+// strings, and makes an error of an error reply; part does both for other callers. The field bundled makes the server redact the error
+// for the caller of a function that runs as its owner, because it may quote a key or a value.
 const partFunction = `
 -- In evald, redis.require('%s') gives other code the functions below, by name.
 local parts = {}
@@ -141,7 +142,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end

@@ -20,6 +20,7 @@ type Param struct {
 	Repeated bool   // it takes the rest
 	Group    string // rows in rows[].rank: the parameters of a group repeat together, and take the rest
 	Template string // of a key that callers build from the arguments, such as hold:{<show>}:<seat>; see Pattern.BuildKeys
+	Caller   bool   // the argument has the type (caller): it is the calling user's name, and Unit is "string"
 }
 
 // String returns the name as headers have it, without a default: ttl, [ttl], ttl..., [ttl...] or rows[].rank.

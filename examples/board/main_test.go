@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestBoard(t *testing.T) {
@@ -31,16 +32,10 @@ func TestBoard(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); seasons(ctx, c, 30*time.Millisecond) }()
-	for deadline := time.After(10 * time.Second); ; {
-		if rows, err := board(c, "week").Top(ctx, 1); err == nil && len(rows) == 0 {
-			break
-		}
-		select {
-		case <-deadline:
-			t.Fatal("the season did not end")
-		case <-time.After(time.Millisecond):
-		}
-	}
+	testwait.For(t, "the end of the season", func() bool {
+		rows, err := board(c, "week").Top(ctx, 1)
+		return err == nil && len(rows) == 0
+	})
 	stop()
 	<-ended
 	if rows, err := board(c, "all").Top(t.Context(), 10); err != nil || len(rows) != 3 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestStock(t *testing.T) {
@@ -39,7 +40,7 @@ func TestStock(t *testing.T) {
 			t.Errorf("%s %s: %d %s", x.method, x.path, code, body)
 		}
 	}
-	ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer stop()
 	confirmed := map[string]bool{}
 	work(ctx, c, time.Millisecond, func(order string) {

@@ -1,9 +1,9 @@
 #!lua
 -- @name lb_merge
--- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.
+-- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
 -- @key boards... (any) the destination's keys, as in lb_submit, then each source's, no TTL unless expire_at says so
 -- @arg aggregate (sum|min|max) how scores of one member combine
--- @arg weights... (number) one for each source
+-- @arg weights... (number) one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0
 -- @reply members (count) of the new board
 -- @error NOBOARD the board was not made by lb_create
 -- @error TOOMANY the sources have over 1000 members, and metadata, dense ranks or first-come ties
@@ -13,6 +13,11 @@
 -- @example FCALL lb_create 2 lb:{game}:sum lb:{game}:sum:info
 -- @example FCALL lb_merge 6 lb:{game}:sum lb:{game}:sum:info lb:{game}:a lb:{game}:a:info lb:{game}:b lb:{game}:b:info sum 1 1
 -- include: lock/shared/mutex.lua leaderboard/shared/write.lua
+
+-- defined turns nan into 0, as ZUNIONSTORE does, and minus zero too.
+local function defined(score)
+  return score == score and score ~= 0 and score or 0
+end
 
 local aggregate, weights = ARGV[1], {}
 local bad = needs(distinct(KEYS), 'a key is named twice')
@@ -42,7 +47,7 @@ end
 local o = get_options(dest)
 on_keys(dest, 'DEL')
 if o then put_options(dest, unpack(o)) end
-local names, scores, meta = {}, {}, {}
+local names, scores, meta, cap = {}, {}, {}, o and tonumber(o[4]) or 0
 if plain then
   local args = {}
   for i = 1, #sources do args[i] = sources[i].z end
@@ -50,11 +55,14 @@ if plain then
   for i = 1, #weights do args[#args + 1] = show(weights[i]) end
   args[#args + 1], args[#args + 2] = 'AGGREGATE', aggregate
   total = redis.call('ZUNIONSTORE', dest.z, #sources, unpack(args))
+  if cap > 0 and total > cap then
+    total = total - redis.call('ZREMRANGEBYRANK', dest.z, dest.high and 0 or int(cap), dest.high and int(-cap - 1) or -1)
+  end
 else
   for i = 1, #sources do
     local rows = add_rows(sources[i], {}, range(sources[i], 0, -1), 0)
     for row = 1, #rows, 4 do
-      local member, score = rows[row + 1], score_of_text(rows[row + 2]) * weights[i]
+      local member, score = rows[row + 1], defined(score_of_text(rows[row + 2]) * weights[i])
       local old = scores[member]
       if not old then
         names[#names + 1] = member
@@ -63,15 +71,19 @@ else
       else
         score = math[aggregate](old, score)
       end
-      scores[member] = score == score and score or 0 -- as ZUNIONSTORE does for inf - inf
+      scores[member] = defined(score)
       meta[member] = meta[member] or rows[row + 3]
     end
   end
+  for i = 1, #names do put(dest, names[i], scores[names[i]]) end
+  total = #names
+  if cap > 0 and total > cap then
+    for _, member in ipairs(take_out(dest, worst(dest, total - cap))) do meta[member] = nil end
+    total = cap
+  end
   for i = 1, #names do
-    put(dest, names[i], scores[names[i]])
     if meta[names[i]] then put_meta(dest, names[i], meta[names[i]]) end
   end
-  total = #names
 end
 if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total

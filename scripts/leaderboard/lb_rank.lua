@@ -8,7 +8,7 @@
 -- @reply rank (integer) from 1, -1 = absent
 -- @reply [score] (number) the score
 -- @reply total (count) members of the board
--- @reply beats (integer) share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent
+-- @reply beats (integer) share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes

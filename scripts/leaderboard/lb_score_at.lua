@@ -5,7 +5,7 @@
 -- @key info (hash) the board's options and metadata
 -- @key [scores] (zset) the distinct scores, for a board with dense ranks
 -- @arg percentile (count) in hundredths of a percent, 0 (worst) to 10000 (best)
--- @reply [score] (number) nil on an empty board
+-- @reply [score] (number) nil on an empty board. Next to an infinite score it is that score; between -inf and inf the nearer, or 0
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -27,7 +27,12 @@ local at = (total - 1) * bp / 10000
 local low = math.floor(at)
 local rows = redis.call(b.high and 'ZRANGE' or 'ZREVRANGE', b.z, int(low), int(low + 1), 'WITHSCORES')
 local x, y = score_of_text(rows[2]), score_of_text(rows[4] or rows[2])
-if at == low or x == y then
+local part = at - low
+if part == 0 or x == y then
   return show(x)
+elseif math.abs(y - x) < math.huge then
+  return show(x + (y - x) * part)
+elseif x == -y and math.abs(x) == math.huge then
+  return show(part < 0.5 and x or part > 0.5 and y or 0)
 end
-return show(x + (y - x) * (at - low))
+return show(x * (1 - part) + y * part) -- one is infinite, or their difference overflows

@@ -4,8 +4,10 @@
 -- @arg capacity (count)
 -- @arg rate (number) tokens per second
 -- @reply admitted (bool)
-local capacity, rate = tonumber(ARGV[1]), tonumber(ARGV[2])
-if rate <= 0 then return redis.error_reply('ERR rate must be above 0') end
+local capacity, rate = tonumber(ARGV[1]) or -1, tonumber(ARGV[2]) or 0
+local refill = math.ceil(capacity / rate * 1000) -- ms until an empty bucket is full, like a missing one
+local valid = capacity >= 0 and rate > 0 and math.max(capacity, rate, refill) < 1e15 -- false for nan too
+if not valid then return redis.error_reply('ERR capacity must be 0 or more, rate above 0, and both and the refill time below 1e15') end
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
@@ -15,4 +17,4 @@ local tokens = math.min(capacity, (tonumber(saved[1]) or capacity) + elapsed * r
 if tokens < 1 then return 0 end
 
 redis.call('HSET', KEYS[1], 'tokens', tokens - 1, 'at', now)
-return redis.call('PEXPIRE', KEYS[1], math.ceil(capacity / rate * 1000)) -- by then it is full, like a missing one
+return redis.call('PEXPIRE', KEYS[1], refill)

@@ -114,6 +114,7 @@ async def test_ranks(evald):
     assert await board.top() == [(1, "cid", 60, None), (1, "bob", 60, None), (2, "ann", 61.5, "Ann")]
     assert await board.rank("ann") == (2, 61.5, 3, 0)
     assert await board.rank("eve") is None
+    assert [await board.strictly_beats("bob"), await board.strictly_beats("eve")] == [0.5, None]
     assert [row.member for row in await board.around("bob", 1, 1)] == ["cid", "bob", "ann"]
     assert await board.around("eve") == []
     page = await board.page(2, 5)

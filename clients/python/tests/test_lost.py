@@ -76,14 +76,14 @@ async def test_a_cancelled_task_stays_cancelled_when_it_loses_the_lock(url):
 
 def test_no_thread_works_under_a_lock_that_came_too_late(url):
     client = redis.Redis.from_url(url)
-    client.execute_command("CLIENT PAUSE", 200)
+    client.execute_command("CLIENT PAUSE", 600)
     with pytest.raises(evald.LostError), evald.Evald(client).mutex(secrets.token_hex(6), ttl=100).acquire():
         pytest.fail("the work has begun")
 
 
 async def test_no_task_works_under_a_lock_that_came_too_late(url):
     client = redis.asyncio.Redis.from_url(url)
-    await client.execute_command("CLIENT PAUSE", 200)
+    await client.execute_command("CLIENT PAUSE", 600)
     with pytest.raises(evald.LostError):
         async with evald.asyncio.Evald(client).mutex(secrets.token_hex(6), ttl=100).acquire():
             pytest.fail("the work has begun")

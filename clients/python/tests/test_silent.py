@@ -29,19 +29,27 @@ class Proxy:
         self._target = urlparse(url)
         threading.Thread(target=self._accept, daemon=True).start()
 
+    # A socket is closed only when no thread waits on it. Such a wait could resume on a reused descriptor.
     def _accept(self) -> None:
-        with suppress(OSError):
+        with suppress(OSError), self.listener:
             while True:
                 near, _ = self.listener.accept()
-                far = socket.create_connection((self._target.hostname, self._target.port))
-                for pair in (near, far), (far, near):
-                    threading.Thread(target=self._copy, args=pair, daemon=True).start()
+                threading.Thread(target=self._serve, args=(near,), daemon=True).start()
+
+    def _serve(self, near: socket.socket) -> None:
+        with suppress(OSError), near, socket.create_connection((self._target.hostname, self._target.port)) as far:
+            replies = threading.Thread(target=self._copy, args=(far, near), daemon=True)
+            replies.start()
+            self._copy(near, far)
+            replies.join()
 
     def _copy(self, source: socket.socket, to: socket.socket) -> None:
-        with suppress(OSError), to:
+        with suppress(OSError):
             while data := source.recv(65536):
                 self.passing.wait()
                 to.sendall(data)
+        with suppress(OSError):
+            to.shutdown(socket.SHUT_WR)
 
 
 @pytest.fixture
@@ -53,7 +61,8 @@ def proxy(url: str) -> Iterator[Proxy]:
     hung = not watchdog.is_alive()
     watchdog.cancel()
     p.passing.set()
-    p.listener.close()
+    with suppress(OSError):  # macOS cannot shut a listener down
+        p.listener.shutdown(socket.SHUT_RDWR)
     assert not hung
 
 
@@ -72,7 +81,8 @@ def test_a_thread_stops_before_the_next_holder(proxy: Proxy) -> None:
 
 async def test_a_task_stops_before_the_next_holder(proxy: Proxy) -> None:
     name = secrets.token_hex(6)
-    mutex = evald.asyncio.Evald(redis.asyncio.Redis.from_url(proxy.url)).mutex(name, ttl=500)
+    # The task has a tenth of the TTL to stop, which must outlast a pause of this process.
+    mutex = evald.asyncio.Evald(redis.asyncio.Redis.from_url(proxy.url)).mutex(name, ttl=2000)
 
     def take_over() -> float:
         with proxy.rival.mutex(name).acquire():
@@ -87,6 +97,11 @@ async def test_a_task_stops_before_the_next_holder(proxy: Proxy) -> None:
             finally:
                 stopped = time.monotonic()
     assert stopped < await taken
+
+
+async def test_a_task_stops_waiting(proxy: Proxy) -> None:
+    mutex = evald.asyncio.Evald(redis.asyncio.Redis.from_url(proxy.url)).mutex(secrets.token_hex(6), ttl=500)
+    proxy.passing.clear()
     with pytest.raises(redis.TimeoutError):
         await mutex.acquire(timeout=20)
 
@@ -99,7 +114,7 @@ async def test_a_task_that_blocks_its_loop_can_tell(proxy: Proxy) -> None:
 
 
 def test_a_cache_lease_passes_on(proxy: Proxy) -> None:
-    key, cache = secrets.token_hex(6), proxy.rival.cache(ttl=60_000)
+    key, cache = secrets.token_hex(6), proxy.rival.cache(ttl=60_000, timeout=4000)
 
     def load() -> str:
         proxy.passing.clear()

@@ -94,10 +94,16 @@ export class Board {
     return r.index < 0 ? null : r;
   }
 
-  /** A member's rank, score and the share of the others that it beats, 0 to 1; null if it is not on the board. */
+  /** A member's rank, score and the share of the others that it beats or ties, 0 to 1; null if it is not on the board. */
   async rank(member: string): Promise<{ rank: number; score: number; total: number; beats: number } | null> {
     const r = await this.made((keys) => this.functions.lbRank({ ...keys, member }));
     return r.score === null ? null : { rank: r.rank, score: r.score, total: r.total, beats: r.beats / 10_000 };
+  }
+
+  /** The share of the others that have a worse score, 0 to 1; null if the member is not on the board. */
+  async strictlyBeats(member: string): Promise<number | null> {
+    const share = await this.made((keys) => this.functions.lbBeats({ ...keys, member }));
+    return share < 0 ? null : share / 10_000;
   }
 
   /** Removes members, and returns how many there were. */

@@ -140,7 +140,7 @@ async function deliver(client: unknown, words: string[], hasId: boolean, exact?:
       d.lost ||= is(disconnected, abandoned);
       if (!d.lost) throw error;
       const delay = retryDelays[attempt];
-      if (!delay || !is(disconnected, transient) || host.Date.now() + delay > d.deadline) {
+      if (!delay || error?.permanent || !is(disconnected, transient) || host.Date.now() + delay > d.deadline) {
         throw new UnknownOutcomeError(error);
       }
       await new Promise((resolve) => host.setTimeout(resolve, delay));
@@ -307,7 +307,9 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
   const run = async () => {
     while (!stopped) {
       const error = await listen();
-      if (isReply(error) ? !liveRetryable.test(error.message) : !established) failure ??= error;
+      // Over HTTP, the server or its proxy is busy. Some proxies drop the route while the server restarts.
+      if ([429, 502, 503, 504].includes(error?.status) || (established && error?.status === 404)) established = true;
+      else if (isReply(error) ? !liveRetryable.test(error.message) : !established) failure ??= error;
       if (!liveRoutes(client) && /^MOVED /.test(error?.message) && ++redirects === liveRedirects) failure ??= error;
       if (failure || stopped) return wake();
       delay = host.Math.min(host.Math.max(2 * delay, 50), 1000);
@@ -372,18 +374,27 @@ function httpValue(v: any): unknown {
   return v === null || typeof v !== 'object' ? v : v.digits ?? new host.Error(v.error);
 }
 
-/** Returns the result of a response, or throws its error. Only the server's reply proves anything: a proxy may fail after the call. */
+/** Returns the error of a response. `text` is the field `error` of its body, which a proxy may have written. */
+function httpError(status: number, text: unknown): unknown {
+  // 400 is also the status of a function that has run. A proxy can send 408, or a number of its own above 451, after the call.
+  const refused = status > 400 && status <= 451 && status !== 408;
+  const fromServer = typeof text === 'string' && (status <= 400 || transient.test(text) || (refused && denied.test(text)));
+  const why = `status ${status}${typeof text === 'string' ? `: ${text}` : ''}`;
+  const error = fromServer ? new host.Error(text) : refused ? new host.Error(`ERR the request was not run: ${why}`) : noAnswer(text ?? why);
+  return Object.assign(error, { status, permanent: refused && status !== 429 });
+}
+
+/** Returns the result of a response, or throws its error. */
 async function httpResult(response: any): Promise<unknown> {
   let body: any;
   try {
     const keepDigits = (token: string) => (token[0] === '"' ? token : `{"digits":"${token}"}`);
     body = JSON.parse((await response.text()).replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d{16,}/g, keepDigits));
   } catch (error) {
-    throw noAnswer(response.ok ? error : `status ${response.status}`);
+    if (response.ok) throw noAnswer(error);
   }
   if (response.ok && body?.result !== undefined) return httpValue(body.result);
-  const fromServer = typeof body?.error === 'string' && (response.status < 500 || transient.test(body.error));
-  throw fromServer ? new host.Error(body.error) : noAnswer(body?.error ?? `status ${response.status}`);
+  throw httpError(response.status, body?.error);
 }
 
 /** A subscription over server-sent events, with the methods of node-redis that `subscriber` uses. */
@@ -425,7 +436,7 @@ export function overHttp({ url, token, prefix = '', timeout = 5000, fetch = host
   const headers = { Authorization: `Bearer ${token}`, 'Upstash-Encoding': 'base64' };
   const post = async (path: string, signal: unknown, body?: string) => {
     try {
-      return await fetch(url.replace(/\/$/, '') + path, { method: 'POST', headers, body, signal });
+      return await fetch(url.replace(/\/+$/, '') + path, { method: 'POST', headers, body, signal });
     } catch (error) {
       throw noAnswer(error);
     }
@@ -463,7 +474,7 @@ export class ExistsError extends FunctionError {
   override readonly code = 'EXISTS';
 }
 
-/** The error NOBOARD of lb_around, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim. */
+/** The error NOBOARD of lb_around, lb_beats, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim. */
 export class NoboardError extends FunctionError {
   override readonly code = 'NOBOARD';
 }
@@ -2103,6 +2114,33 @@ export class Leaderboard {
   }
 
   /**
+   * Read the share of the other members that have a worse score than a member.
+   * Error NOBOARD: the board was not made by lb_create.
+   * @returns in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count
+   */
+  async lbBeats(o: {
+    /** member to score */
+    board: string;
+    /** the board's options and metadata */
+    info: string;
+    /** the distinct scores, for a board with dense ranks */
+    scores?: string;
+    /** the member */
+    member: string;
+  }): Promise<number> {
+    const reply = await this.call('lb_beats', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true, true)
+      .catch(declared('NOBOARD'));
+    const r = new Reader(reply);
+    return r.integer();
+  }
+
+  /** Yields the reply of lbBeats, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbBeats(o: globalThis.Parameters<Leaderboard['lbBeats']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_beats', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], options,
+      (call) => new Leaderboard(call).lbBeats(o));
+  }
+
+  /**
    * Read the members whose score is in a range, best first.
    * Error NOBOARD: the board was not made by lb_create.
    */
@@ -2216,7 +2254,7 @@ export class Leaderboard {
   }
 
   /**
-   * Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.
+   * Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
    * Error NOBOARD: the board was not made by lb_create.
    * Error TOOMANY: the sources have over 1000 members, and metadata, dense ranks or first-come ties.
    * @returns of the new board
@@ -2226,7 +2264,7 @@ export class Leaderboard {
     boards: readonly string[];
     /** how scores of one member combine */
     aggregate: 'sum' | 'min' | 'max';
-    /** one for each source */
+    /** one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0 */
     weights: readonly number[];
   }): Promise<number> {
     const reply = await this.call('lb_merge', [...o.boards.map(text)], [text(o.aggregate), ...o.weights.map(floatText)], false, true)
@@ -2336,7 +2374,7 @@ export class Leaderboard {
     score: number | null;
     /** members of the board */
     total: number;
-    /** share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent */
+    /** share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent */
     beats: number;
   }> {
     const reply = await this.call('lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true, true)
@@ -2442,7 +2480,7 @@ export class Leaderboard {
   /**
    * Read the score at a percentile, interpolating linearly between adjacent members.
    * Error NOBOARD: the board was not made by lb_create.
-   * @returns nil on an empty board
+   * @returns nil on an empty board. Next to an infinite score it is that score; between -inf and inf the nearer, or 0
    */
   async lbScoreAt(o: {
     /** member to score */
@@ -4320,7 +4358,7 @@ export class Util {
 }
 
 /** The version of these libraries, as `<library>_version` returns it. */
-export const version: string = '0.5.0';
+export const version: string = '0.6.0';
 
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {
@@ -4630,7 +4668,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -5836,7 +5874,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,
@@ -6635,7 +6673,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -7316,13 +7354,13 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,
   },
   'leaderboard': {
-    functions: ['lb_around', 'lb_by_score', 'lb_create', 'lb_inspect', 'lb_merge', 'lb_page', 'lb_percentile', 'lb_rank', 'lb_ranks_for', 'lb_remove', 'lb_rollover', 'lb_score_at', 'lb_submit', 'lb_submit_many', 'lb_top', 'lb_trim'],
+    functions: ['lb_around', 'lb_beats', 'lb_by_score', 'lb_create', 'lb_inspect', 'lb_merge', 'lb_page', 'lb_percentile', 'lb_rank', 'lb_ranks_for', 'lb_remove', 'lb_rollover', 'lb_score_at', 'lb_submit', 'lb_submit_many', 'lb_top', 'lb_trim'],
     source: `#!lua name=leaderboard
 -- @library leaderboard
 -- @purpose Boards with ranks of three kinds, exact first-come ties, pages, seasons.
@@ -7564,6 +7602,7 @@ local function add_rows(b, reply, rows, offset)
   local rank, last, n = 0, nil, #reply
   for i = 1, #rows, 2 do
     local name, score = rows[i], rows[i + 1] -- text: equal scores have equal texts
+    if score == '-0' then score = '0' end -- ZUNIONSTORE and other tools can store it
     if ranks == 'ordinal' or last and score ~= last and ranks ~= 'dense' then
       rank = offset + (i + 1) / 2
     elseif not last then
@@ -7892,7 +7931,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -7949,6 +7988,40 @@ return add_rows(b, {total, place - from}, range(b, from, to), from)
 end
 if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
 return legacy_lb_around(current, KEYS, ARGV)
+end),
+}
+
+-- @name lb_beats
+-- @purpose Read the share of the other members that have a worse score than a member.
+-- @key board (zset) member to score
+-- @key info (hash) the board's options and metadata
+-- @key [scores] (zset) the distinct scores, for a board with dense ranks
+-- @arg member (string) the member
+-- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count
+-- @error NOBOARD the board was not made by lb_create
+-- @complexity O(log N) with N members
+-- @flags no-writes
+-- @since 0.6.0
+-- @example FCALL_RO lb_beats 2 lb:{chess} lb:{chess}:info ann
+redis.register_function{
+  function_name = 'lb_beats',
+  description = "Read the share of the other members that have a worse score than a member.",
+  flags = {'no-writes'},
+  callback = part('lb_beats', function(KEYS, ARGV)
+if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_beats numkeys board info [scores] member') end
+
+local member = ARGV[1]
+local bad = needs_text(member, 'member')
+if bad then return bad end
+local b, err = only_board(KEYS)
+if not b then return err end
+
+local score = find(b, member)
+if not score then return -1 end
+local others, bound = board_total(b) - 1, '(' .. show(score)
+if others == 0 then return 10000 end
+local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
+return math.floor(10000 * worse / others)
 end),
 }
 
@@ -8087,10 +8160,10 @@ end),
 }
 
 -- @name lb_merge
--- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.
+-- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
 -- @key boards... (any) the destination's keys, as in lb_submit, then each source's, no TTL unless expire_at says so
 -- @arg aggregate (sum|min|max) how scores of one member combine
--- @arg weights... (number) one for each source
+-- @arg weights... (number) one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0
 -- @reply members (count) of the new board
 -- @error NOBOARD the board was not made by lb_create
 -- @error TOOMANY the sources have over 1000 members, and metadata, dense ranks or first-come ties
@@ -8101,11 +8174,16 @@ end),
 -- @example FCALL lb_merge 6 lb:{game}:sum lb:{game}:sum:info lb:{game}:a lb:{game}:a:info lb:{game}:b lb:{game}:b:info sum 1 1
 redis.register_function{
   function_name = 'lb_merge',
-  description = "Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.",
+  description = "Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.",
   flags = {},
   callback = part('lb_merge', function(KEYS, ARGV)
 local function current(KEYS, ARGV)
 if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_merge numkeys boards... aggregate weights...') end
+
+-- defined turns nan into 0, as ZUNIONSTORE does, and minus zero too.
+local function defined(score)
+  return score == score and score ~= 0 and score or 0
+end
 
 local aggregate, weights = ARGV[1], {}
 local bad = needs(distinct(KEYS), 'a key is named twice')
@@ -8135,7 +8213,7 @@ end
 local o = get_options(dest)
 on_keys(dest, 'DEL')
 if o then put_options(dest, unpack(o)) end
-local names, scores, meta = {}, {}, {}
+local names, scores, meta, cap = {}, {}, {}, o and tonumber(o[4]) or 0
 if plain then
   local args = {}
   for i = 1, #sources do args[i] = sources[i].z end
@@ -8143,11 +8221,14 @@ if plain then
   for i = 1, #weights do args[#args + 1] = show(weights[i]) end
   args[#args + 1], args[#args + 2] = 'AGGREGATE', aggregate
   total = redis.call('ZUNIONSTORE', dest.z, #sources, unpack(args))
+  if cap > 0 and total > cap then
+    total = total - redis.call('ZREMRANGEBYRANK', dest.z, dest.high and 0 or int(cap), dest.high and int(-cap - 1) or -1)
+  end
 else
   for i = 1, #sources do
     local rows = add_rows(sources[i], {}, range(sources[i], 0, -1), 0)
     for row = 1, #rows, 4 do
-      local member, score = rows[row + 1], score_of_text(rows[row + 2]) * weights[i]
+      local member, score = rows[row + 1], defined(score_of_text(rows[row + 2]) * weights[i])
       local old = scores[member]
       if not old then
         names[#names + 1] = member
@@ -8156,15 +8237,19 @@ else
       else
         score = math[aggregate](old, score)
       end
-      scores[member] = score == score and score or 0 -- as ZUNIONSTORE does for inf - inf
+      scores[member] = defined(score)
       meta[member] = meta[member] or rows[row + 3]
     end
   end
+  for i = 1, #names do put(dest, names[i], scores[names[i]]) end
+  total = #names
+  if cap > 0 and total > cap then
+    for _, member in ipairs(take_out(dest, worst(dest, total - cap))) do meta[member] = nil end
+    total = cap
+  end
   for i = 1, #names do
-    put(dest, names[i], scores[names[i]])
     if meta[names[i]] then put_meta(dest, names[i], meta[names[i]]) end
   end
-  total = #names
 end
 if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total
@@ -8263,7 +8348,7 @@ end),
 -- @reply rank (integer) from 1, -1 = absent
 -- @reply [score] (number) the score
 -- @reply total (count) members of the board
--- @reply beats (integer) share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent
+-- @reply beats (integer) share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -8461,7 +8546,7 @@ end),
 -- @key info (hash) the board's options and metadata
 -- @key [scores] (zset) the distinct scores, for a board with dense ranks
 -- @arg percentile (count) in hundredths of a percent, 0 (worst) to 10000 (best)
--- @reply [score] (number) nil on an empty board
+-- @reply [score] (number) nil on an empty board. Next to an infinite score it is that score; between -inf and inf the nearer, or 0
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -8489,10 +8574,15 @@ local at = (total - 1) * bp / 10000
 local low = math.floor(at)
 local rows = redis.call(b.high and 'ZRANGE' or 'ZREVRANGE', b.z, int(low), int(low + 1), 'WITHSCORES')
 local x, y = score_of_text(rows[2]), score_of_text(rows[4] or rows[2])
-if at == low or x == y then
+local part = at - low
+if part == 0 or x == y then
   return show(x)
+elseif math.abs(y - x) < math.huge then
+  return show(x + (y - x) * part)
+elseif x == -y and math.abs(x) == math.huge then
+  return show(part < 0.5 and x or part > 0.5 and y or 0)
 end
-return show(x + (y - x) * (at - low))
+return show(x * (1 - part) + y * part) -- one is infinite, or their difference overflows
 end
 if not (#KEYS == 1) then return current(KEYS, ARGV) end
 return legacy_lb_score_at(current, KEYS, ARGV)
@@ -8699,7 +8789,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,
@@ -8948,7 +9038,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -9483,7 +9573,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,
@@ -9703,7 +9793,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -10396,7 +10486,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,
@@ -10776,7 +10866,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -11951,7 +12041,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 `,

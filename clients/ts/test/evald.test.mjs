@@ -63,14 +63,15 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
       await assert.rejects(lock.release(), LostError);
     });
 
-    it('locks: a held lock renews itself, and a lost one ends its signal', async () => {
+    it('locks: a held lock renews itself, and a lost one ends its signal', { timeout: 60_000 }, async () => {
       const key = name();
       const mutex = evald.mutex(key, { ttl: 600 });
       const work = mutex.run(async ({ signal }) => {
         await new Promise((resolve) => setTimeout(resolve, 1500));
         assert.equal(signal.aborted, false);
+        const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve)); // it can precede DEL's reply
         await ioredis.del(`lock:{${key}}`);
-        await new Promise((resolve) => signal.addEventListener('abort', resolve));
+        await aborted;
         assert.ok(signal.reason instanceof LostError);
       });
       await assert.rejects(work, LostError);
@@ -110,6 +111,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
         { rank: 2, member: 'ann', score: 61.5, meta: 'Ann' },
       ]);
       assert.deepEqual(await board.rank('ann'), { rank: 2, score: 61.5, total: 3, beats: 0 });
+      assert.deepEqual([await board.strictlyBeats('bob'), await board.strictlyBeats('eve')], [0.5, null]);
       assert.equal(await board.rank('eve'), null);
       assert.equal((await board.around('bob', 1, 1)).index, 1);
       assert.equal(await board.around('eve'), null);

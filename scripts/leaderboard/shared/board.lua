@@ -121,6 +121,7 @@ local function add_rows(b, reply, rows, offset)
   local rank, last, n = 0, nil, #reply
   for i = 1, #rows, 2 do
     local name, score = rows[i], rows[i + 1] -- text: equal scores have equal texts
+    if score == '-0' then score = '0' end -- ZUNIONSTORE and other tools can store it
     if ranks == 'ordinal' or last and score ~= last and ranks ~= 'dense' then
       rank = offset + (i + 1) / 2
     elseif not last then

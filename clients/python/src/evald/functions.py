@@ -253,7 +253,7 @@ class ExistsError(FunctionError):
 
 
 class NoboardError(FunctionError):
-    """The error NOBOARD of lb_around, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim."""
+    """The error NOBOARD of lb_around, lb_beats, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim."""
 
     code = "NOBOARD"
 
@@ -279,6 +279,7 @@ class UpgradeError(FunctionError):
 _DECLARED: dict[str, list[type[FunctionError]]] = {
     "rwlock_write": [UpgradeError],
     "lb_around": [NoboardError],
+    "lb_beats": [NoboardError],
     "lb_by_score": [NoboardError],
     "lb_create": [ConflictError],
     "lb_merge": [NoboardError, ToomanyError],
@@ -1689,6 +1690,11 @@ def _read_lb_around(reply: Any) -> LbAround:
     return LbAround(r.integer(), r.integer(), r.all(lambda r: LbAroundRow(r.integer(), r.text(), r.number(), None if r.nil() else r.text())))
 
 
+def _read_lb_beats(reply: Any) -> int:
+    r = _Reader(reply)
+    return r.integer()
+
+
 class LbByScoreRow(NamedTuple):
     rank: int
     """from 1"""
@@ -1783,7 +1789,7 @@ class LbRank(NamedTuple):
     total: int
     """members of the board"""
     beats: int
-    """share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent"""
+    """share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent"""
 
 
 def _read_lb_rank(reply: Any) -> LbRank:
@@ -1914,6 +1920,18 @@ class Leaderboard:
         """Yields the reply of lb_around, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_lb_around, "lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))])
 
+    def lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> int:
+        """Read the share of the other members that have a worse score than a member.
+
+        Error NOBOARD: the board was not made by lb_create.
+
+        Returns in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count."""
+        return _read_lb_beats(self._call("lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
+
+    def watch_lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> _Generator[int, None, None]:
+        """Yields the reply of lb_beats, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_beats, "lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
+
     def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
         """Read the members whose score is in a range, best first.
 
@@ -1943,7 +1961,7 @@ class Leaderboard:
         return _watch(self._redis, _read_lb_inspect, "lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [])
 
     def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
-        """Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.
+        """Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
 
         Error NOBOARD: the board was not made by lb_create.
 
@@ -2013,7 +2031,7 @@ class Leaderboard:
 
         Error NOBOARD: the board was not made by lb_create.
 
-        Returns nil on an empty board."""
+        Returns nil on an empty board. Next to an infinite score it is that score; between -inf and inf the nearer, or 0."""
         return _read_lb_score_at(self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
 
     def watch_lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> _Generator[float | None, None, None]:
@@ -2067,6 +2085,12 @@ class AsyncLeaderboard:
 
     def watch_lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> _AsyncGenerator[LbAround, None]:
         return _watch_async(self._redis, _read_lb_around, "lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))])
+
+    async def lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> int:
+        return _read_lb_beats(await self._call("lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
+
+    def watch_lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> _AsyncGenerator[int, None]:
+        return _watch_async(self._redis, _read_lb_beats, "lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
 
     async def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
         return _read_lb_by_score(await self._call("lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)], True))
@@ -3443,7 +3467,7 @@ class AsyncUtil:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
-version = "0.5.0"
+version = "0.6.0"
 """The version of these libraries, as `<library>_version` returns it."""
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
@@ -3753,7 +3777,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -4959,7 +4983,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,
@@ -5758,7 +5782,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -6439,13 +6463,13 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,
     ),
     "leaderboard": (
-        ("lb_around", "lb_by_score", "lb_create", "lb_inspect", "lb_merge", "lb_page", "lb_percentile", "lb_rank", "lb_ranks_for", "lb_remove", "lb_rollover", "lb_score_at", "lb_submit", "lb_submit_many", "lb_top", "lb_trim"),
+        ("lb_around", "lb_beats", "lb_by_score", "lb_create", "lb_inspect", "lb_merge", "lb_page", "lb_percentile", "lb_rank", "lb_ranks_for", "lb_remove", "lb_rollover", "lb_score_at", "lb_submit", "lb_submit_many", "lb_top", "lb_trim"),
         """#!lua name=leaderboard
 -- @library leaderboard
 -- @purpose Boards with ranks of three kinds, exact first-come ties, pages, seasons.
@@ -6687,6 +6711,7 @@ local function add_rows(b, reply, rows, offset)
   local rank, last, n = 0, nil, #reply
   for i = 1, #rows, 2 do
     local name, score = rows[i], rows[i + 1] -- text: equal scores have equal texts
+    if score == '-0' then score = '0' end -- ZUNIONSTORE and other tools can store it
     if ranks == 'ordinal' or last and score ~= last and ranks ~= 'dense' then
       rank = offset + (i + 1) / 2
     elseif not last then
@@ -7015,7 +7040,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -7072,6 +7097,40 @@ return add_rows(b, {total, place - from}, range(b, from, to), from)
 end
 if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
 return legacy_lb_around(current, KEYS, ARGV)
+end),
+}
+
+-- @name lb_beats
+-- @purpose Read the share of the other members that have a worse score than a member.
+-- @key board (zset) member to score
+-- @key info (hash) the board's options and metadata
+-- @key [scores] (zset) the distinct scores, for a board with dense ranks
+-- @arg member (string) the member
+-- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count
+-- @error NOBOARD the board was not made by lb_create
+-- @complexity O(log N) with N members
+-- @flags no-writes
+-- @since 0.6.0
+-- @example FCALL_RO lb_beats 2 lb:{chess} lb:{chess}:info ann
+redis.register_function{
+  function_name = 'lb_beats',
+  description = \"Read the share of the other members that have a worse score than a member.\",
+  flags = {'no-writes'},
+  callback = part('lb_beats', function(KEYS, ARGV)
+if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_beats numkeys board info [scores] member') end
+
+local member = ARGV[1]
+local bad = needs_text(member, 'member')
+if bad then return bad end
+local b, err = only_board(KEYS)
+if not b then return err end
+
+local score = find(b, member)
+if not score then return -1 end
+local others, bound = board_total(b) - 1, '(' .. show(score)
+if others == 0 then return 10000 end
+local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
+return math.floor(10000 * worse / others)
 end),
 }
 
@@ -7210,10 +7269,10 @@ end),
 }
 
 -- @name lb_merge
--- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.
+-- @purpose Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
 -- @key boards... (any) the destination's keys, as in lb_submit, then each source's, no TTL unless expire_at says so
 -- @arg aggregate (sum|min|max) how scores of one member combine
--- @arg weights... (number) one for each source
+-- @arg weights... (number) one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0
 -- @reply members (count) of the new board
 -- @error NOBOARD the board was not made by lb_create
 -- @error TOOMANY the sources have over 1000 members, and metadata, dense ranks or first-come ties
@@ -7224,11 +7283,16 @@ end),
 -- @example FCALL lb_merge 6 lb:{game}:sum lb:{game}:sum:info lb:{game}:a lb:{game}:a:info lb:{game}:b lb:{game}:b:info sum 1 1
 redis.register_function{
   function_name = 'lb_merge',
-  description = \"Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options.\",
+  description = \"Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.\",
   flags = {},
   callback = part('lb_merge', function(KEYS, ARGV)
 local function current(KEYS, ARGV)
 if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_merge numkeys boards... aggregate weights...') end
+
+-- defined turns nan into 0, as ZUNIONSTORE does, and minus zero too.
+local function defined(score)
+  return score == score and score ~= 0 and score or 0
+end
 
 local aggregate, weights = ARGV[1], {}
 local bad = needs(distinct(KEYS), 'a key is named twice')
@@ -7258,7 +7322,7 @@ end
 local o = get_options(dest)
 on_keys(dest, 'DEL')
 if o then put_options(dest, unpack(o)) end
-local names, scores, meta = {}, {}, {}
+local names, scores, meta, cap = {}, {}, {}, o and tonumber(o[4]) or 0
 if plain then
   local args = {}
   for i = 1, #sources do args[i] = sources[i].z end
@@ -7266,11 +7330,14 @@ if plain then
   for i = 1, #weights do args[#args + 1] = show(weights[i]) end
   args[#args + 1], args[#args + 2] = 'AGGREGATE', aggregate
   total = redis.call('ZUNIONSTORE', dest.z, #sources, unpack(args))
+  if cap > 0 and total > cap then
+    total = total - redis.call('ZREMRANGEBYRANK', dest.z, dest.high and 0 or int(cap), dest.high and int(-cap - 1) or -1)
+  end
 else
   for i = 1, #sources do
     local rows = add_rows(sources[i], {}, range(sources[i], 0, -1), 0)
     for row = 1, #rows, 4 do
-      local member, score = rows[row + 1], score_of_text(rows[row + 2]) * weights[i]
+      local member, score = rows[row + 1], defined(score_of_text(rows[row + 2]) * weights[i])
       local old = scores[member]
       if not old then
         names[#names + 1] = member
@@ -7279,15 +7346,19 @@ else
       else
         score = math[aggregate](old, score)
       end
-      scores[member] = score == score and score or 0 -- as ZUNIONSTORE does for inf - inf
+      scores[member] = defined(score)
       meta[member] = meta[member] or rows[row + 3]
     end
   end
+  for i = 1, #names do put(dest, names[i], scores[names[i]]) end
+  total = #names
+  if cap > 0 and total > cap then
+    for _, member in ipairs(take_out(dest, worst(dest, total - cap))) do meta[member] = nil end
+    total = cap
+  end
   for i = 1, #names do
-    put(dest, names[i], scores[names[i]])
     if meta[names[i]] then put_meta(dest, names[i], meta[names[i]]) end
   end
-  total = #names
 end
 if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total
@@ -7386,7 +7457,7 @@ end),
 -- @reply rank (integer) from 1, -1 = absent
 -- @reply [score] (number) the score
 -- @reply total (count) members of the board
--- @reply beats (integer) share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent
+-- @reply beats (integer) share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -7584,7 +7655,7 @@ end),
 -- @key info (hash) the board's options and metadata
 -- @key [scores] (zset) the distinct scores, for a board with dense ranks
 -- @arg percentile (count) in hundredths of a percent, 0 (worst) to 10000 (best)
--- @reply [score] (number) nil on an empty board
+-- @reply [score] (number) nil on an empty board. Next to an infinite score it is that score; between -inf and inf the nearer, or 0
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -7612,10 +7683,15 @@ local at = (total - 1) * bp / 10000
 local low = math.floor(at)
 local rows = redis.call(b.high and 'ZRANGE' or 'ZREVRANGE', b.z, int(low), int(low + 1), 'WITHSCORES')
 local x, y = score_of_text(rows[2]), score_of_text(rows[4] or rows[2])
-if at == low or x == y then
+local part = at - low
+if part == 0 or x == y then
   return show(x)
+elseif math.abs(y - x) < math.huge then
+  return show(x + (y - x) * part)
+elseif x == -y and math.abs(x) == math.huge then
+  return show(part < 0.5 and x or part > 0.5 and y or 0)
 end
-return show(x + (y - x) * (at - low))
+return show(x * (1 - part) + y * part) -- one is infinite, or their difference overflows
 end
 if not (#KEYS == 1) then return current(KEYS, ARGV) end
 return legacy_lb_score_at(current, KEYS, ARGV)
@@ -7822,7 +7898,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,
@@ -8071,7 +8147,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -8606,7 +8682,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,
@@ -8826,7 +8902,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -9519,7 +9595,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,
@@ -9899,7 +9975,7 @@ local function part(name, f)
     end
     local reply = f(keys or {}, words)
     if type(reply) == 'table' and reply.err then
-      error(reply, 0)
+      error({err = reply.err, bundled = true}, 0)
     end
     return reply
   end
@@ -11074,7 +11150,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.5.0'
+    return '0.6.0'
   end,
 }
 """,

@@ -112,6 +112,11 @@ class Board:
         r = await self._made(lambda keys: self._functions.lb_rank(**keys, member=member))
         return None if r.score is None else Standing(r.rank, r.score, r.total, r.beats / 10_000)
 
+    async def strictly_beats(self, member: str) -> float | None:
+        """The share of the others that have a worse score, 0 to 1; None if the member is not on the board."""
+        share = await self._made(lambda keys: self._functions.lb_beats(**keys, member=member))
+        return None if share < 0 else share / 10_000
+
     async def remove(self, *members: str) -> int:
         """Removes members, and returns how many there were."""
         return await self._made(lambda keys: self._functions.lb_remove(**keys, members=members))
