@@ -5,12 +5,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // testCluster runs cores in one goroutine: messages arrive at once, and the disk writes at once. The simulator is less kind.
@@ -32,8 +34,15 @@ type testNode struct {
 	copies  int
 }
 
-// mayRead reports whether the node may reply at once with what it has read.
-func (c *core) mayRead(now int64) bool { return now < c.leaseEnd() }
+// storeAt returns the Store through which a server would see the core when the clock shows now.
+func (c *core) storeAt(now int64) *Store {
+	s := &Store{n: &Node{core: c, now: func() int64 { return now }}}
+	s.publish()
+	return s
+}
+
+// mayRead returns the result of Store.MayRead at that time.
+func (c *core) mayRead(now int64) bool { return c.storeAt(now).MayRead() }
 
 // testLog is a log in memory.
 type testLog struct {
@@ -44,6 +53,9 @@ type testLog struct {
 func (l testLog) Snapshot() (*raftpb.Snapshot, error) { return l.n.offer() }
 
 func newTestCluster(t testing.TB, size int) *testCluster {
+	if t, ok := t.(*testing.T); ok {
+		cryptotest.SetGlobalRandom(t, testseed.First()) // the Raft library draws its election timeouts from crypto/rand
+	}
 	c := &testCluster{t: t}
 	m := members{Version: membersVersion}
 	for i := range size {
@@ -483,13 +495,14 @@ func TestTurnAllocates(t *testing.T) {
 	n := c.elect()
 	c.pass(heartbeatTicks)
 	key, value := []byte("key"), []byte("value")
+	store := n.storeAt(c.now)
 	if got := testing.AllocsPerRun(100, func() {
 		w := n.begin()
 		w.reset()
 		w.Set(key, value)
 		w.Delete(key)
 		w.DeleteRange(key, value)
-		if !n.mayRead(c.now) || !n.takesRows() {
+		if !store.MayRead() || !n.takesRows() {
 			t.Fatal("the leader cannot work")
 		}
 	}); got != 0 {

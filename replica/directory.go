@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -18,6 +19,7 @@ import (
 // Directory says where a node keeps its tables (store/) and its log (log/), and what they must hold.
 type Directory struct {
 	Path string
+	FS   vfs.FS       // nil: the operating system's
 	Self cluster.Node // this node
 	// Founder is set for the node that founds its cluster, until it has done so. The cluster begins with what its tables hold.
 	// Every other node begins with nothing, and copies.
@@ -32,7 +34,7 @@ func OpenDirectory(d Directory, o Options) (*Node, error) {
 	if l, ok := o.Transport.(locator); ok {
 		d.Self.PeerPort = l.Node().PeerPort
 	}
-	t, err := persistence.OpenTables(persistence.Options{Dir: d.Path, WillLoad: true, Log: o.Events, Fatal: o.Fatal})
+	t, err := persistence.OpenTables(persistence.Options{Dir: d.Path, FS: d.FS, WillLoad: true, Log: o.Events, Fatal: o.Fatal})
 	if err != nil {
 		return nil, err
 	}

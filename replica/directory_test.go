@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // alone is the transport of a node without others.
@@ -32,13 +32,7 @@ func TestDirectory(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		for late := time.After(20 * time.Second); n.View().Node(7) == nil; {
-			select {
-			case <-time.After(time.Millisecond):
-			case <-late:
-				t.Error("the node is no member")
-			}
-		}
+		testwait.For(t, "the node to be a member", func() bool { return n.View().Node(7) != nil })
 		if m := n.tables.Metrics(); m.LogBytes == 0 {
 			t.Error("the log has no bytes")
 		}

@@ -29,15 +29,24 @@ func TestLeaderLowOnSpace(t *testing.T) {
 	}
 }
 
+// The leader samples its commit index once a second. The test begins at each tick of that second.
 func TestStaleness(t *testing.T) {
+	for offset := range int(time.Second / tickEvery) {
+		testStaleness(t, offset)
+	}
+}
+
+func testStaleness(t *testing.T, offset int) {
 	c := newTestCluster(t, 3)
 	n := c.elect()
+	c.pass(offset)
 	f, turn := c.node(n.id%3+1), uint64(0)
 	// after writes for 5 s, and returns the lag as the follower and the leader see it.
 	after := func() (stale, behind time.Duration) {
 		for range 100 {
 			turn++
 			n.turn(turn, "x")
+			c.run() // else the first write would be a tick younger than 5 s
 			c.pass(1)
 			f.setLastApplied(f.readable)
 		}

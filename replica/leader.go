@@ -69,7 +69,9 @@ func (c *core) stepDown() (clean bool, lastApplied uint64) {
 	clean = c.drained() && !l.lost
 	l.term = 0
 	c.reads.turns = nil
-	if !clean {
+	if clean {
+		l.newest = l.durable // the turns after it have no rows, and will never be confirmed
+	} else {
 		c.hasKeyspace = false
 		l.flights = nil // they may still commit, but the server's clients are not told
 	}

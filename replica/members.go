@@ -82,9 +82,9 @@ func (m *members) conf() *raftpb.ConfState {
 	return &raftpb.ConfState{Voters: m.Voters, Learners: m.Learners, VotersOutgoing: m.Outgoing, LearnersNext: m.Next, AutoLeave: &m.AutoLeave}
 }
 
-// alone reports whether id is the only member.
+// alone reports whether id is the only voter.
 func (m *members) alone(id uint64) bool {
-	return len(m.Nodes) == 1 && slices.Equal(m.Voters, []uint64{id})
+	return len(m.Outgoing) == 0 && slices.Equal(m.Voters, []uint64{id})
 }
 
 func (m *members) node(id uint64) *member {

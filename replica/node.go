@@ -40,6 +40,7 @@ type Node struct {
 	tables   Tables
 	measured measuredTables // the same, or nil
 	start    time.Time
+	now      func() int64 // the core's clock: ns since start
 
 	mu       sync.Mutex // guards the fields below
 	core     *core
@@ -58,6 +59,8 @@ type Node struct {
 	writer, taker queue
 	reader        reader // of the taker
 	unreadable    bool   // the taker has met an entry that it cannot read
+
+	proposals chan struct{} // wakes the goroutine of ticks for CommitInBackground
 
 	copying atomic.Bool
 	ended   chan struct{} // closed when the node cannot go on
@@ -146,6 +149,8 @@ func Open(o Options) (*Node, error) {
 		}
 	}
 	n := &Node{o: o, log: o.Log, tables: o.Tables, start: time.Now(), ended: make(chan struct{}), stop: make(chan struct{})}
+	n.now = func() int64 { return int64(time.Since(n.start)) }
+	n.proposals = make(chan struct{}, 1)
 	n.changed = sync.NewCond(&n.mu)
 	n.measured, _ = o.Tables.(measuredTables)
 	n.majorityGrowth.Store(unlimited)
@@ -167,9 +172,6 @@ func Open(o Options) (*Node, error) {
 	n.unlock()
 	return n, nil
 }
-
-// now is the core's clock.
-func (n *Node) now() int64 { return int64(time.Since(n.start)) }
 
 // lock begins a change of the core, and unlock ends it.
 func (n *Node) lock() { n.mu.Lock() }
@@ -318,6 +320,9 @@ func (n *Node) ticks() {
 		select {
 		case <-n.stop:
 			return
+		case <-n.proposals:
+			n.lock()
+			n.unlock()
 		case <-t.C:
 			t.Reset(tickEvery) // counts from now, so that two ticks are never closer
 			n.lock()

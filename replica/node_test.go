@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/persistence"
 )
 
@@ -120,7 +121,7 @@ func (s *testServer) Send(ms []*raftpb.Message) {
 
 func (s *testServer) receive(ms []*raftpb.Message) {
 	if d := s.latency.Load(); d > 0 {
-		<-time.After(time.Duration(d))
+		time.Sleep(testwait.Virtual(time.Duration(d)))
 	}
 	for i, m := range ms {
 		s.Step(m, i < len(ms)-1)
@@ -180,7 +181,7 @@ func (c *nodes) lead() *testServer {
 				return s
 			}
 		}
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(testwait.Virtual(10 * time.Millisecond))
 	}
 	c.t.Fatal("nobody leads")
 	return nil
@@ -190,6 +191,26 @@ func (s *testServer) leads() bool {
 	s.lock()
 	defer s.unlock()
 	return s.core.leads()
+}
+
+// A turn that is proposed in the background waits for no tick.
+func TestCommitInBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, 3)
+		defer c.close()
+		s := c.lead()
+		var direct, background time.Duration
+		for range 20 {
+			direct = max(direct, s.waitFor(s.write("k", "direct")))
+			s.turn++
+			s.Batch().Set([]byte("k"), []byte("background"))
+			s.CommitInBackground(s.turn)
+			background = max(background, s.waitFor(s.turn))
+		}
+		if background > direct {
+			t.Errorf("a commit in the background takes up to %v, want at most %v", background, direct)
+		}
+	})
 }
 
 func TestNodes(t *testing.T) {
@@ -400,7 +421,7 @@ func newMemoryLog(conf *raftpb.ConfState, node func() *Node) *memoryLog {
 
 // InitialState takes time, as on a disk.
 func (l *memoryLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	<-time.After(10 * time.Millisecond)
+	time.Sleep(testwait.Virtual(10 * time.Millisecond))
 	return l.MemoryStorage.InitialState()
 }
 
@@ -428,7 +449,7 @@ func (l *memoryLog) Append(ms ...*raftpb.Message) (bool, error) {
 
 func (l *memoryLog) Sync() error {
 	if d := l.syncTime.Load(); d > 0 {
-		<-time.After(time.Duration(d))
+		time.Sleep(testwait.Virtual(time.Duration(d)))
 	}
 	return nil
 }

@@ -1,15 +1,3 @@
-// Package replica keeps one copy of a keyspace that several machines share. What a majority of them has on disk is never lost.
-//
-// The machines agree by Raft (go.etcd.io/raft). One of them leads: its server runs the commands, and proposes the rows of
-// its turns as log entries. The others follow: their servers apply the rows of committed entries.
-//
-// core.go and the files that it uses take every decision. They have no goroutine, lock, clock, disk or socket, so that the
-// simulator in this folder's tests can run whole clusters in one goroutine, from one seed. node.go adds what they lack.
-//
-// To see the run of a seed: go test ./replica -run TestSimulate -args -seed 7. The simulator finds 18 bugs that are planted on
-// purpose; sim_plant_test.go names them, each with the seed that finds it.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package replica
 
 import "time"

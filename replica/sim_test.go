@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var (
@@ -62,14 +64,14 @@ func TestSimulate(t *testing.T) {
 		}
 		return
 	}
-	end := uint64(*simSeeds)
+	end := testseed.First() + uint64(*simSeeds)
 	var next, runs atomic.Uint64
 	began := time.Now()
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
 			for !t.Failed() {
-				seed := next.Add(1)
+				seed := testseed.First() + next.Add(1)
 				if seed > end {
 					return
 				}

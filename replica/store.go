@@ -94,6 +94,18 @@ func (s *Store) Commit(seq uint64) {
 	n.unlock()
 }
 
+// CommitInBackground is Commit, but another goroutine makes the entry and sends it to the followers.
+func (s *Store) CommitInBackground(seq uint64) {
+	n := s.n
+	n.mu.Lock()
+	n.core.commitTurn(n.now(), seq, time.Now().UnixMicro())
+	n.mu.Unlock()
+	select {
+	case n.proposals <- struct{}{}:
+	default:
+	}
+}
+
 // Durable returns the newest turn that a majority has. Any goroutine may call it.
 func (s *Store) Durable() uint64 { return s.durable.Load() }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // writeStore writes files of the given sizes, in MB, and returns their folder.
@@ -50,24 +51,26 @@ func compare(t *testing.T, got, want string) {
 
 // TestCopy breaks the connection in the middle of a copy. The next attempt resumes within that file.
 func TestCopy(t *testing.T) {
-	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
+	a := newNode(t, 1, freePort(t), nil)
+	b := newNode(t, 2, freePort(t), func(o *Options) { o.Self.Port = freePort(t) }) // a cannot dial it, and so bypass the cable
 	a.store = writeStore(t, 4, 0, 24, 1)
 	a.Attach(a)
 	b.Attach(b)
 	received := filepath.Join(b.opts.Dir, incoming, "store")
-	b.Members([]cluster.Node{a.member()})
-	go func() {
-		for {
-			if info, err := os.Stat(filepath.Join(received, "c"+partial)); err == nil && info.Size() > 2<<20 {
-				b.Members(nil)
-				return
-			}
-			<-time.After(time.Millisecond)
-		}
-	}()
-	if err := b.FetchCopy(1); err == nil {
+	cable := newCable(t, a)
+	cable.budget.Store(8 << 20)
+	b.Members([]cluster.Node{{ID: 1, Host: "127.0.0.1", Port: cable.port}})
+	fetched := make(chan error, 1)
+	go func() { fetched <- b.FetchCopy(1) }()
+	testwait.For(t, "a part of the third file", func() bool {
+		info, err := os.Stat(filepath.Join(received, "c"+partial))
+		return err == nil && info.Size() > 2<<20 && cable.spent.Load()
+	})
+	b.Members(nil)
+	if err := <-fetched; err == nil {
 		t.Fatal("a copy without its last files counts as whole")
 	}
+	cable.pulled.Unlock()
 	if err := os.WriteFile(filepath.Join(a.store, "z"), nil, 0o600); err != nil { // the copy is older
 		t.Fatal(err)
 	}
@@ -79,7 +82,7 @@ func TestCopy(t *testing.T) {
 	b.log.await(t, fmt.Sprintf("copied %d MB", (25<<20-parts["c"])>>20))
 	os.Remove(filepath.Join(a.store, "z"))
 	compare(t, received, a.store)
-	eventually(t, "the sender to remove its snapshot", func() bool {
+	testwait.For(t, "the sender to remove its snapshot", func() bool {
 		left, _ := os.ReadDir(filepath.Join(a.opts.Dir, outgoing))
 		return len(left) == 0
 	})

@@ -58,6 +58,7 @@ type handshaker struct {
 	oldest, newest byte        // protocol versions
 	certified      *tls.Config // of tls-cluster, or nil
 	anonymous      *tls.Config
+	timeout        time.Duration
 	alternate      *handshaker // the same with the keys of Options.AlternateSecret, or nil; see rotation.go
 }
 
@@ -77,6 +78,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 	}}
+	h.timeout = proofTime
 	if o.RefuseLegacy {
 		h.oldest = sessionProtocol
 	}
@@ -93,9 +95,9 @@ func newHandshaker(o Options) (*handshaker, error) {
 
 // authenticate runs the handshake, and returns the connection to use from then on. A dialer names the other host.
 func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string, dialer bool) (*secured, error) {
-	ctx, cancel := context.WithTimeout(ctx, proofTime)
+	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
-	if err := nc.SetDeadline(time.Now().Add(proofTime)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(h.timeout)); err != nil {
 		return nil, err
 	}
 	c := newSecured(nc)
@@ -119,6 +121,9 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 	if !dialer {
 		greetings = slices.Concat(theirs, mine)
 	}
+	// An orderly close tells the dialer that its secret is wrong. So until that is known, every other close resets the connection:
+	// after a timeout, to admit another stranger, or because this process ends.
+	c.resetOnClose(!dialer)
 	if c.version == legacyProtocol {
 		c.stream, c.keys, err = h.legacy(inner, own, theirs, greetings, dialer)
 	} else {
@@ -127,6 +132,9 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 		}
 		c.stream = inner
 		c.keys, err = h.prove(ctx, inner.(*tls.Conn), greetings, dialer)
+	}
+	if err == nil || errors.Is(err, errSecret) {
+		c.resetOnClose(false)
 	}
 	if err != nil {
 		return nil, err
@@ -211,29 +219,34 @@ func (h *handshaker) prove(ctx context.Context, c *tls.Conn, greetings []byte, d
 		}
 		return proofs{proof("dialer"), proof("listener")}, nil
 	})
-	if err != nil {
+	if proven == nil {
 		return nil, err
 	}
-	for k, key := range derived { // also one that did not match, or each connection of this dialer would derive it again
+	// The dialer has authenticated, even if the answer came too late.
+	for k, key := range derived { // also one that did not match, or each connection of this dialer would wait for it
 		k.remember(salt, key)
 	}
-	return proven, nil
+	return proven, err
 }
 
 // proofs are what the two ends of one connection send if they know one secret.
 type proofs struct{ dialer, listener []byte }
 
-// exchangeProofs returns the keys of the secret that both ends have proved. Its last call of compute was for these.
+// exchangeProofs returns the keys of the secret that the other end has proved, also if sending the answer then fails. Its last call of
+// compute was for these.
 //
 // The dialer's proof comes first, so that an unauthenticated dialer learns nothing that depends on a secret. A listener that
 // refuses the proof closes the connection.
 func (h *handshaker) exchangeProofs(nc net.Conn, dialer bool, compute func(*keyring) (proofs, error)) (*keyring, error) {
 	if dialer {
 		p, err := compute(h.keys)
+		if err == nil {
+			err = offerProof(nc, p)
+		}
 		if err != nil {
 			return nil, err
 		}
-		return h.keys, offerProof(nc, p)
+		return h.keys, nil
 	}
 	theirs := make([]byte, proofSize)
 	if _, err := io.ReadFull(nc, theirs); err != nil {

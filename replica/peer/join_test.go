@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestDecide has every state in which nodes can meet that belong to no cluster yet.
@@ -110,9 +111,7 @@ func TestJoin(t *testing.T) {
 		views <- &v
 	}
 	for _, n := range nodes {
-		for !n.Transport.self.Load().Member {
-			<-time.After(time.Millisecond)
-		}
+		testwait.For(t, "the node to join", func() bool { return n.Transport.self.Load().Member })
 		if i, err := ReadIdentity(n.opts.Dir, "127.0.0.1", n.Port, false); err != nil || !i.Member || i.ID != n.ID {
 			t.Errorf("on disk: %+v, %v", i, err)
 		}

@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +21,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // node is a node with a transport and a replica that only remembers.
@@ -54,38 +55,29 @@ func (n *node) Change(c cluster.Change, done func(error)) {
 
 // lines is a log that a test can wait for.
 type lines struct {
-	mu    sync.Mutex
-	text  []string
-	added chan struct{}
+	mu   sync.Mutex
+	text []string
 }
 
 func (l *lines) printf(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.text = append(l.text, fmt.Sprintf(format, args...))
-	select {
-	case l.added <- struct{}{}:
-	default:
-	}
 }
 
 // await returns when the log has a line with the text.
 func (l *lines) await(t *testing.T, text string) {
 	t.Helper()
-	late := time.After(20 * time.Second)
-	for {
+	all := ""
+	for range testwait.Polls() {
 		l.mu.Lock()
-		all := slices.Clone(l.text)
+		all = strings.Join(l.text, "\n")
 		l.mu.Unlock()
-		if slices.ContainsFunc(all, func(line string) bool { return strings.Contains(line, text) }) {
+		if strings.Contains(all, text) {
 			return
 		}
-		select {
-		case <-l.added:
-		case <-late:
-			t.Fatalf("the log has no %q:\n%s", text, strings.Join(all, "\n"))
-		}
 	}
+	t.Fatalf("the log has no %q:\n%s", text, all)
 }
 
 // freePort returns a port for clients whose counterpart for nodes is free, too.
@@ -104,11 +96,10 @@ var testKey = sync.OnceValue(func() *keyring {
 func newNode(t *testing.T, id uint64, port int, change func(*Options)) *node {
 	t.Helper()
 	n := &node{messages: make(chan *raftpb.Message, 10_000), lostOnes: make(chan uint64, 100), changes: make(chan cluster.Change, 10)}
-	n.log.added = make(chan struct{}, 1)
 	n.view = func() *cluster.View { return nil }
 	n.Self = Self{Identity: Identity{Cluster: "one", ID: id, Host: "127.0.0.1", Port: port, Member: true}}
 	o := Options{Listen: address("127.0.0.1", port+PortOffset), Secret: "s", Dir: t.TempDir(), Self: n.Self, Logf: n.log.printf}
-	o.keys = testKey()
+	o.keys, o.ElectionTimeout = testKey(), testwait.Timeout // so the watchdog does not take a stalled test process for a silent node
 	if change != nil {
 		change(&o)
 		n.Self = o.Self
@@ -129,6 +120,18 @@ func message(from, to, index uint64, data string) *raftpb.Message {
 		Entries: []*raftpb.Entry{{Data: []byte(data)}}}
 }
 
+const manyMessages = 2000
+
+// payload returns the data of one of manyMessages. The one in the middle does not fit into a socket's buffer.
+func payload(index uint64) string {
+	if index == manyMessages/2 {
+		return strings.Repeat("x", 3<<20)
+	}
+	return "small"
+}
+
+// Each message arrives once and unchanged, although both nodes dial at the same time. Raft needs no order, and Step gets none: a
+// sender moves to the newest channel, and the next message overtakes a Step that has lost the CPU for handoff.Patience.
 func TestMessages(t *testing.T) {
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
 	a.Attach(a)
@@ -141,44 +144,56 @@ func TestMessages(t *testing.T) {
 	if links := *a.group.Load(); len(links) != 1 || links[2] == nil {
 		t.Errorf("a connects to %v", links)
 	}
-	const count = 2000
-	big := strings.Repeat("x", 3<<20)
-	exchange := func(first uint64) error {
-		for i := first; i < first+count; i++ {
-			data := "small"
-			if i == first+count/2 {
-				data = big
-			}
-			a.Send([]*raftpb.Message{message(1, 2, i, data), message(1, 3, i, "for nobody")})
-			b.Send([]*raftpb.Message{message(2, 1, i, data)})
-		}
-		for _, n := range []*node{a, b} {
-			for i := first; i < first+count; i++ {
-				m := <-n.messages
-				for m.GetIndex() < first { // left from an earlier exchange
-					m = <-n.messages
-				}
-				if m.GetTo() != n.ID {
-					t.Fatalf("node %d got a message for %d", n.ID, m.GetTo())
-				}
-				if m.GetIndex() != i {
-					return fmt.Errorf("node %d got message %d, want %d", n.ID, m.GetIndex(), i)
-				}
-				if i == first+count/2 && string(m.Entries[0].Data) != big {
-					t.Fatal("the large message has changed")
-				}
-			}
-		}
-		return nil
+	for i := range uint64(manyMessages) {
+		a.Send([]*raftpb.Message{message(1, 2, i, payload(i)), message(1, 3, i, "for nobody")})
+		b.Send([]*raftpb.Message{message(2, 1, i, payload(i))})
 	}
-	// Both nodes dial at the start, and a connection that is replaced loses the messages in flight. Raft allows that if it is told.
-	for attempt := uint64(0); ; attempt++ {
-		err := exchange(attempt * count)
-		if err == nil {
-			return
+	for _, n := range []*node{a, b} {
+		testwait.For(t, "all messages", func() bool { return len(n.messages) >= manyMessages })
+		arrivals := make([]int, manyMessages)
+		for range len(n.messages) {
+			m := <-n.messages
+			i, data := m.GetIndex(), string(m.Entries[0].Data)
+			if arrivals[i]++; arrivals[i] != 1 || m.GetTo() != n.ID || data != payload(i) {
+				t.Fatalf("node %d got message %d %d times, for node %d and with %d bytes; want it once, with its %d bytes unchanged",
+					n.ID, i, arrivals[i], m.GetTo(), len(data), len(payload(i)))
+			}
 		}
-		if attempt == 2 || len(a.lostOnes)+len(b.lostOnes) == 0 {
-			t.Fatal(err)
+	}
+}
+
+// On one channel messages stay in order, whether Send writes them itself or leaves them to the sender's goroutine.
+func TestMessagesKeepTheirOrder(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	x := proctest.Dial(t, l.Addr().String()).Conn
+	y, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer y.Close()
+	secret := key(t, "s")
+	near, far, errNear, errFar := meet(x, y, secret, secret)
+	if err := errors.Join(errNear, errFar, x.SetDeadline(time.Time{}), y.SetDeadline(time.Now().Add(testwait.Timeout))); err != nil {
+		t.Fatal(err)
+	}
+	transport := &Transport{log: limitedLog{print: t.Logf}}
+	s := &sender{remote: &remote{t: transport, ctx: t.Context()}, class: classLog, wake: make(chan struct{}, 1)}
+	s.use(newChannel(near, classLog, true, "", time.Now()))
+	go s.run()
+	go func() {
+		for i := range uint64(manyMessages) {
+			s.add(message(1, 2, i, payload(i)))
+			s.send()
+		}
+	}()
+	in, buf := newChannel(far, classLog, false, "", time.Now()), []byte(nil)
+	for want := range uint64(manyMessages) {
+		if m := transport.next(in, 1, &buf); m == nil || m.GetIndex() != want {
+			t.Fatalf("got message %.80v, want index %d", m, want)
 		}
 	}
 }
@@ -186,28 +201,44 @@ func TestMessages(t *testing.T) {
 // curious is a replica that remembers whether more messages had come.
 type curious struct {
 	*node
-	more chan bool
+	steps chan delivery
 }
 
-func (c curious) Step(_ *raftpb.Message, more bool) { c.more <- more }
+type delivery struct {
+	index uint64
+	more  bool
+}
+
+func (c curious) Step(m *raftpb.Message, more bool) { c.steps <- delivery{m.GetIndex(), more} }
 
 // TestMore: a replica that syncs once for many entries must know that the next ones are there.
 func TestMore(t *testing.T) {
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
-	more := make(chan bool, 3)
+	steps := make(chan delivery, 3)
 	a.Attach(a)
-	b.Attach(curious{b, more})
+	b.Attach(curious{b, steps})
 	a.Members([]cluster.Node{a.member(), b.member()})
-	var got []bool
-	for range 20 { // a frame of the connection itself may follow the third message
-		a.Send([]*raftpb.Message{message(1, 2, 0, ""), message(1, 2, 1, ""), message(1, 2, 2, "")})
-		if got = []bool{<-more, <-more, <-more}; slices.Equal(got, []bool{true, true, false}) {
-			return
-		} else if !got[0] || !got[1] {
-			break
-		}
+	r, _ := a.member2()
+	ch, err := r.connect(t.Context(), classLog)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Errorf("more messages follow the three: %v", got)
+	frames := &channel{start: ch.start}
+	frames.enqueue(frameData, appendMessage(nil, message(1, 2, 0, "")))
+	frames.enqueue(frameData, appendMessage(appendMessage(nil, message(1, 2, 1, "")), message(1, 2, 2, "")))
+	ch.writing.Lock() // a heartbeat or a pong after the third message would count as more
+	defer ch.writing.Unlock()
+	if _, err := ch.conn.Write(frames.pending); err != nil {
+		t.Fatal(err)
+	}
+	got := map[uint64]bool{}
+	for range 3 {
+		s := <-steps
+		got[s.index] = s.more
+	}
+	if want := map[uint64]bool{0: true, 1: true, 2: false}; !maps.Equal(got, want) {
+		t.Errorf("more, by message = %v, want %v", got, want)
+	}
 }
 
 // slow is a replica that waits for its disk with the first message.
@@ -249,25 +280,11 @@ func TestReconnect(t *testing.T) {
 	a.Attach(a)
 	b.Attach(b)
 	a.Members([]cluster.Node{a.member(), b.member()})
-	arrives := func(b *node) {
-		t.Helper()
-		for late := time.After(20 * time.Second); ; {
-			a.Send([]*raftpb.Message{message(1, 2, 7, "again")}) // some are lost
-			select {
-			case <-b.messages:
-				return
-			case <-a.lostOnes:
-			case <-time.After(10 * time.Millisecond):
-			case <-late:
-				t.Fatal("nothing arrives")
-			}
-		}
-	}
-	arrives(b)
+	reaches(t, a, b)
 	b.Close()
 	b = newNode(t, 2, b.Port, nil)
 	b.Attach(b)
-	arrives(b)
+	reaches(t, a, b)
 	b.Close()
 	newNode(t, 3, b.Port, nil)
 	a.log.await(t, "has a new identity")
@@ -351,17 +368,7 @@ func TestDifferences(t *testing.T) {
 	a.Attach(a)
 	b.Attach(b)
 	a.Members([]cluster.Node{b.member()})
-	for late := time.After(20 * time.Second); ; {
-		a.Send([]*raftpb.Message{message(1, 2, 1, "x")})
-		select {
-		case <-b.messages:
-		case <-time.After(time.Millisecond):
-			continue
-		case <-late:
-			t.Fatal("they do not work together")
-		}
-		break
-	}
+	reaches(t, a, b)
 	a.log.await(t, "was started with --cluster a:1,c:1, and this node with --cluster a:1,b:1")
 	b.log.await(t, "was started with --cluster a:1,b:1, and this node with --cluster a:1,c:1")
 }

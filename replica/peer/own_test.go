@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestList(t *testing.T) {
@@ -84,21 +85,23 @@ func TestOwn(t *testing.T) {
 func TestOwnEndsWithItsContext(t *testing.T) {
 	defer func(r *net.Resolver) { net.DefaultResolver = r }(net.DefaultResolver)
 	asked := make(chan struct{}, 100)
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		asked <- struct{}{}
-		<-ctx.Done()
-		return nil, ctx.Err()
+		<-t.Context().Done() // beyond the resolver's own timeouts
+		return nil, net.ErrClosed
 	}}
 	ctx, stop := context.WithCancel(t.Context())
 	go func() {
 		<-asked
 		stop()
 	}()
-	began := time.Now()
-	if _, err := Own(ctx, []string{"node.evald.invalid:6379"}, ""); err == nil {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := Own(ctx, []string{"node.evald.invalid:6379"}, "")
+		ended <- err
+	}()
+	testwait.For(t, "Own to return", func() bool { return len(ended) > 0 })
+	if <-ended == nil {
 		t.Error("a node of that name was found")
-	}
-	if took := time.Since(began); took > time.Second {
-		t.Errorf("it took %v", took)
 	}
 }

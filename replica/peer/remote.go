@@ -243,7 +243,7 @@ func (r *remote) add(c *secured, class class, dialled bool, boot string) {
 	}
 	ch := newChannel(c, class, dialled, boot, t.started)
 	if class >= classStreams {
-		ch.multiplex()
+		ch.multiplex(&t.log)
 	}
 	r.released.Store(false)
 	r.change(func() {

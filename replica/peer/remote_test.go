@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func echo(c net.Conn) {
@@ -41,23 +42,11 @@ func mustEcho(t *testing.T, c net.Conn, err error) {
 	}
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	for end := time.Now().Add(30 * time.Second); !holds(); <-ticker.C {
-		if time.Now().After(end) {
-			t.Fatalf("want %s", what)
-		}
-	}
-}
-
 // reaches waits until a message of each class gets from one node to another.
 func reaches(t *testing.T, from, to *node) {
 	t.Helper()
 	for _, kind := range []raftpb.MessageType{raftpb.MsgHeartbeat, raftpb.MsgApp} {
-		eventually(t, kind.String()+" to arrive", func() bool {
+		testwait.For(t, kind.String()+" to arrive", func() bool {
 			from.Send([]*raftpb.Message{{Type: &kind, From: &from.ID, To: &to.ID}})
 			return len(to.messages) > 0 && (<-to.messages).GetType() == kind
 		})
@@ -84,7 +73,7 @@ func TestOneWorkingDirection(t *testing.T) {
 	outdated.Port = freePort(t)
 	b.Members([]cluster.Node{outdated})
 	reaches(t, b, a)
-	eventually(t, "a snapshot", func() bool { return b.FetchCopy(1) == nil })
+	testwait.For(t, "a snapshot", func() bool { return b.FetchCopy(1) == nil })
 	c, err := b.Dial(1)
 	mustEcho(t, c, err)
 
@@ -126,7 +115,7 @@ func TestWithReleasedProtocol(t *testing.T) {
 	upgraded.Attach(upgraded)
 	upgraded.Accept(echo)
 	reaches(t, a, upgraded)
-	eventually(t, "a stream after the upgrade", func() bool {
+	testwait.For(t, "a stream after the upgrade", func() bool {
 		c, err := a.Dial(2)
 		_, shared := c.(*stream)
 		return err == nil && c.Close() == nil && shared
@@ -149,7 +138,7 @@ func TestManyStreamsAndASlowReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Close()
-	_ = slow.SetWriteDeadline(time.Now().Add(time.Second))
+	_ = slow.SetWriteDeadline(time.Now().Add(testwait.Workload(time.Second)))
 	if n, err := slow.Write(make([]byte, 256<<20)); err == nil {
 		t.Fatalf("%d bytes were buffered for a stream that is not read", n)
 	}
@@ -163,7 +152,7 @@ func TestManyStreamsAndASlowReader(t *testing.T) {
 	clients.Wait()
 	r, _ := a.member2()
 	ch, _ := r.channel(classStreams)
-	eventually(t, "only the slow stream to be left", func() bool { return ch.mux.count() == 1 && ch.mux.session.NumStreams() == 1 })
+	testwait.For(t, "only the slow stream to be left", func() bool { return ch.mux.count() == 1 && ch.mux.session.NumStreams() == 1 })
 }
 
 func (n *node) member2() (*remote, error) { return n.Transport.member(2) }
@@ -193,12 +182,12 @@ func TestAbandonedWriteDoesNotArrive(t *testing.T) {
 		<-got
 		cable.pulled.Lock()
 		_, _ = io.WriteString(c, "late")
-		time.AfterFunc(100*time.Millisecond, func() {
-			if leaves {
-				c.(*stream).Abort()
-			}
-		})
-		time.AfterFunc(900*time.Millisecond, cable.pulled.Unlock)
+		time.Sleep(testwait.Workload(100 * time.Millisecond)) // the client's timeout
+		if leaves {
+			c.(*stream).Abort()
+		}
+		time.Sleep(testwait.Workload(4*maxLateness + 2*c.(*stream).RoundTrip())) // the rest of the outage
+		cable.pulled.Unlock()
 		all := <-got
 		if want := map[bool]string{false: "late", true: ""}[leaves]; all != want {
 			t.Errorf("client leaves: %v; the server read %q, want %q", leaves, all, want)
@@ -218,6 +207,7 @@ func TestStuckChannelIsReset(t *testing.T) {
 	r, _ := a.member2()
 	log, _ := r.channel(classLog)
 	control, _ := r.channel(classControl)
+	b.Tune(0, 0) // the default limits of silence
 	log.writing.Lock()
 	b.log.await(t, "the log connection with "+a.Self.Addr()+" makes no progress")
 	log.writing.Unlock()

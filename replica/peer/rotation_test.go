@@ -80,10 +80,7 @@ func checkReport(t *testing.T, n, other *node, reports bool) {
 
 // A node of 0.4.0 dials once for each proxied client, so a listener must not derive a key each time. Strangers get no cache entry.
 func TestBothKeysAreCached(t *testing.T) {
-	listener, err := newHandshaker(Options{Secret: "new", AlternateSecret: "s"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := patientHandshaker(t, Options{Secret: "new", AlternateSecret: "s"})
 	for secret, want := range map[string]error{"s": nil, "wrong": errSecret} {
 		dialer := key(t, secret)
 		x, y := net.Pipe()

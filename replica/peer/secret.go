@@ -6,14 +6,22 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"sync"
+	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // This file derives keys from the cluster's secret. Any goroutine may use a keyring.
 
 type salt [16]byte
 
-// maxKeys bounds the cache. Every start of another node adds one key.
-const maxKeys = 1024
+const (
+	// maxKeys bounds each cache. Every start of another node adds one key.
+	maxKeys = 1024
+	// guessTime is about what a derivation takes on a fast CPU. An unauthenticated dialer waits this long for a cached key, so that
+	// repeating a salt does not let it guess faster.
+	guessTime = 50 * time.Millisecond
+)
 
 // keyring holds the keys of the secret. The dialer proves itself first, so it chooses the salt, once per process:
 // a false listener then gains nothing from a precomputed dictionary.
@@ -24,6 +32,9 @@ type keyring struct {
 	legacy func() ([]byte, error)
 
 	deriving chan struct{} // a semaphore: key derivation for unauthenticated dialers uses one core at most
+	// unverified has every derived key, and is guarded by deriving. Without it, dialers that are refused or time out would keep that core
+	// busy, and the others would time out behind them.
+	unverified map[salt][]byte
 
 	mu       sync.Mutex
 	verified map[salt][]byte
@@ -35,7 +46,7 @@ func newKeyring(secret string, s salt) (k *keyring, err error) {
 		rand.Read(k.salt[:])
 	}
 	k.own, err = k.derive(k.salt[:])
-	k.verified = map[salt][]byte{}
+	k.verified, k.unverified = map[salt][]byte{}, map[salt][]byte{}
 	k.legacy = sync.OnceValues(func() ([]byte, error) { return k.derive([]byte(legacySalt)) })
 	return k, err
 }
@@ -62,7 +73,18 @@ func (k *keyring) key(ctx context.Context, s salt) ([]byte, error) {
 	if key := k.cached(s); key != nil {
 		return key, nil
 	}
-	return k.derive(s[:])
+	if key := k.unverified[s]; key != nil {
+		if !ctxtime.Sleep(ctx, guessTime) {
+			return nil, ctx.Err()
+		}
+		return key, nil
+	}
+	key, err := k.derive(s[:])
+	if len(k.unverified) >= maxKeys {
+		clear(k.unverified)
+	}
+	k.unverified[s] = key
+	return key, err
 }
 
 func (k *keyring) cached(s salt) []byte {

@@ -10,6 +10,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // recorder is a connection that keeps what is written to it, and may change it.
@@ -33,10 +35,17 @@ func (r *recorder) Write(p []byte) (int, error) {
 // key returns the handshaker of a node with a secret.
 func key(t testing.TB, secret string) *handshaker {
 	t.Helper()
-	h, err := newHandshaker(Options{Secret: secret})
+	return patientHandshaker(t, Options{Secret: secret})
+}
+
+// patientHandshaker returns a handshaker whose timeout allows for key derivation on a slow machine.
+func patientHandshaker(t testing.TB, o Options) *handshaker {
+	t.Helper()
+	h, err := newHandshaker(o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	h.timeout = testwait.Timeout
 	return h
 }
 
@@ -186,9 +195,9 @@ func testTampering(t *testing.T, secret *handshaker) {
 func TestNegotiation(t *testing.T) {
 	current, old := key(t, "s"), key(t, "s")
 	old.newest = legacyProtocol
-	strict, err := newHandshaker(Options{Secret: "s", RefuseLegacy: true})
-	if err != nil || bytes.Equal(strict.keys.own, current.keys.own) {
-		t.Fatalf("two processes derive the same key: %v", err)
+	strict := patientHandshaker(t, Options{Secret: "s", RefuseLegacy: true})
+	if bytes.Equal(strict.keys.own, current.keys.own) {
+		t.Fatal("two processes derive the same key")
 	}
 	for i, tt := range []struct {
 		dialer, listener *handshaker

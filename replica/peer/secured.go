@@ -106,10 +106,19 @@ func (c *secured) Abort() {
 }
 
 func (c *secured) reset() {
-	if tcp := c.tcp(); tcp != nil {
-		_ = tcp.SetLinger(0) // fails if it is closed already
-	}
+	c.resetOnClose(true)
 	_ = c.Conn.Close()
+}
+
+// resetOnClose sets whether closing the socket resets the connection, instead of delivering what was written.
+func (c *secured) resetOnClose(on bool) {
+	linger := -1
+	if on {
+		linger = 0
+	}
+	if tcp := c.tcp(); tcp != nil {
+		_ = tcp.SetLinger(linger) // fails if it is closed already
+	}
 }
 
 func (c *secured) Write(p []byte) (int, error) {

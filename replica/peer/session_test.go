@@ -4,16 +4,20 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A cable forwards connections to a node's peer port until it is pulled. Then they stay open, and nothing passes.
 type cable struct {
 	port   int // for clients, as the other node knows it
 	pulled sync.RWMutex
+	budget atomic.Int64 // if positive, the cable is pulled after so many bytes
+	spent  atomic.Bool  // that has happened
 }
 
 func newCable(t *testing.T, to *node) *cable {
@@ -38,11 +42,16 @@ func (c *cable) forward(to, from net.Conn) {
 	defer to.Close()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := from.Read(buf)
+		if left := c.budget.Add(-int64(n)); left <= 0 && left+int64(n) > 0 {
+			c.pulled.Lock()
+			c.spent.Store(true)
+		}
 		read := time.Now()
 		c.pulled.RLock()
 		_, failed := to.Write(buf[:n])
 		c.pulled.RUnlock()
-		<-time.After(min(time.Since(read)/8, 100*time.Millisecond)) // part of the link: after an outage, TCP repeats one packet first
+		// After an outage, TCP repeats one packet first.
+		time.Sleep(testwait.Workload(min(time.Since(read)/8, 100*time.Millisecond)))
 		if err != nil || failed != nil {
 			return
 		}
@@ -52,6 +61,8 @@ func (c *cable) forward(to, from net.Conn) {
 // connected returns both ends of a connection between two nodes, which goes through a cable.
 func connected(t *testing.T, dial func(a *node, port int) (net.Conn, error)) (near, far net.Conn, c *cable) {
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
+	a.Tune(0, 0) // the default limits of silence
+	b.Tune(0, 0)
 	accepted := make(chan net.Conn, 1)
 	b.Accept(func(c net.Conn) { accepted <- c })
 	b.AcceptShards(func(c net.Conn) { accepted <- c })
@@ -83,7 +94,7 @@ func TestSilenceEndsBothEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, end := range []net.Conn{near, far} {
-				_ = end.SetReadDeadline(time.Now().Add(20 * time.Second))
+				_ = end.SetReadDeadline(time.Now().Add(testwait.Promised(20 * time.Second)))
 				_, err := end.Read(make([]byte, 1))
 				if timeout, ok := err.(net.Error); err == nil || ok && timeout.Timeout() {
 					t.Errorf("a read from a silent node: %v, want a closed connection", err)
@@ -104,7 +115,7 @@ func TestSlowReaderKeepsItsConnection(t *testing.T) {
 		_, _ = near.Write(make([]byte, size))
 		near.Close()
 	}()
-	<-time.After(setupTime + time.Second)
+	time.Sleep(testwait.Workload(setupTime + time.Second))
 	if n, err := io.Copy(io.Discard, far); n != size {
 		t.Errorf("%d of %d bytes have arrived: %v", n, size, err)
 	}

@@ -17,6 +17,16 @@ func IsWrongSecret(err error) bool { return errors.Is(err, errSecret) }
 // AcceptShards sets the function that owns each connection made by DialNode. It runs on a goroutine of its own.
 func (t *Transport) AcceptShards(f func(net.Conn)) { t.shards.Store(&f) }
 
+// DerivingKey reports whether the handshake of an incoming connection is waiting for its key.
+func (t *Transport) DerivingKey() bool {
+	for _, k := range t.handshaker.accepted() {
+		if len(k.deriving) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // DialNode connects to the shard process n, whichever Raft group it is in. If n has no ID, any process at its address will do. ctx limits
 // only the dialling.
 func (t *Transport) DialNode(ctx context.Context, n cluster.Node) (net.Conn, error) {

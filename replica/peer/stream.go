@@ -40,16 +40,19 @@ var errReset = errors.New("the stream was reset")
 type multiplexer struct {
 	session *smux.Session
 	channel *channel
+	log     *limitedLog
+	inflow  inflow
 
-	mu       sync.Mutex
-	streams  map[uint32]*stream     // not closed by this node
-	early    map[uint32]streamState // ended before they were accepted
-	accepted uint32                 // the last ID
-	broken   bool
+	mu        sync.Mutex
+	streams   map[uint32]*stream     // not closed by this node
+	early     map[uint32]streamState // ended before they were accepted
+	earlyData map[uint32]int64       // bytes that have arrived before that
+	accepted  uint32                 // the last ID
+	broken    bool
 }
 
 // multiplex starts the streams of a channel.
-func (c *channel) multiplex() {
+func (c *channel) multiplex(log *limitedLog) {
 	config := smux.DefaultConfig()
 	config.Version, config.KeepAliveDisabled = 2, true // version 2 has the windows
 	config.MaxStreamBuffer, config.MaxReceiveBuffer = clientWindow, math.MaxInt32
@@ -60,7 +63,8 @@ func (c *channel) multiplex() {
 	if c.dialled {
 		start = smux.Client
 	}
-	c.mux = &multiplexer{channel: c, streams: map[uint32]*stream{}, early: map[uint32]streamState{}}
+	c.mux = &multiplexer{channel: c, log: log, streams: map[uint32]*stream{}, early: map[uint32]streamState{}, earlyData: map[uint32]int64{}}
+	c.mux.inflow.limit.Store(maxUnread)
 	var err error
 	if c.mux.session, err = start(muxConn{c.conn, c}, config); err != nil {
 		panic(err) // the configuration is constant
@@ -74,7 +78,11 @@ type muxConn struct {
 	channel  *channel
 }
 
-func (m muxConn) Read(p []byte) (int, error) { return m.channel.Read(p) }
+func (m muxConn) Read(p []byte) (int, error) {
+	n, err := m.channel.Read(p)
+	m.channel.mux.observe(p[:n])
+	return n, err
+}
 
 func (m muxConn) Write(p []byte) (int, error) {
 	select {
@@ -129,7 +137,9 @@ func (m *multiplexer) serve(accept func(*stream)) {
 		s := m.add(inner)
 		m.accepted = inner.ID()
 		s.end(m.early[m.accepted])
+		s.addUnread(m.earlyData[m.accepted])
 		delete(m.early, m.accepted)
+		delete(m.earlyData, m.accepted)
 		m.mu.Unlock()
 		accept(s)
 	}
@@ -163,12 +173,17 @@ func (m *multiplexer) release() {
 func (m *multiplexer) ended(id uint32, state streamState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	theirs := id%2 == 0 == m.channel.dialled // smux's client has the odd IDs
 	if s := m.streams[id]; s != nil {
 		s.end(state)
-	} else if theirs && id > m.accepted {
+	} else if m.awaitsAccept(id) {
 		m.early[id] = state
 	}
+}
+
+// awaitsAccept reports whether the other node has opened a stream that serve has not seen yet. mu is held.
+func (m *multiplexer) awaitsAccept(id uint32) bool {
+	theirs := id%2 == 0 == m.channel.dialled // smux's client has the odd IDs
+	return theirs && id > m.accepted
 }
 
 // stream is one connection on a channel. No method but Read and Write waits.
@@ -177,6 +192,17 @@ type stream struct {
 	inner    *smux.Stream
 	channel  *channel
 	state    atomic.Int32
+	onReset  atomic.Pointer[func()]
+
+	unread      atomic.Int64 // bytes
+	unreadSince atomic.Int64 // the round of inflow since which Read has not taken any of them
+}
+
+// OnReset makes the stream call f, on another goroutine, when it is reset. A goroutine that is busy with earlier data would not notice.
+func (s *stream) OnReset(f func()) {
+	if s.onReset.Store(&f); s.state.Load() == streamReset {
+		go f()
+	}
 }
 
 // end raises the state, and reports whether it has. It wakes a waiting Write, and unless the stream is draining, a waiting Read.
@@ -187,6 +213,9 @@ func (s *stream) end(state streamState) bool {
 				go s.inner.CloseWrite()
 			} else {
 				go s.inner.Close()
+			}
+			if f := s.onReset.Load(); f != nil && state == streamReset {
+				go (*f)()
 			}
 			return true
 		}
@@ -211,6 +240,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		n, _ = s.inner.Read(p) // smux may report a broken channel before the last data
 		err = io.EOF
 	}
+	s.wasRead(n)
 	switch failure := s.failure(); {
 	case failure != nil:
 		return 0, failure

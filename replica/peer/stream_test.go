@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // The server and its proxy look for these methods.
@@ -14,6 +15,8 @@ var _ interface {
 	StreamID() uint32
 	RoundTrip() time.Duration
 	Abort()
+	OnReset(func())
+	Unread() int
 } = timelyStream{}
 
 // bothEnds opens a stream from a to b.
@@ -55,14 +58,14 @@ func TestEndOfStream(t *testing.T) {
 			if err := <-written; err == nil {
 				t.Error("a write that nobody reads has succeeded")
 			}
-			eventually(t, "the end to arrive", func() bool { return far.state.Load() == c.state })
+			testwait.For(t, "the end to arrive", func() bool { return far.state.Load() == c.state })
 			near.channel.abort() // as when a node stops after its last reply
 			<-far.channel.done
 			if data, err := io.ReadAll(far); string(data) != c.data || err != c.failure {
 				t.Errorf("read %q, %v; want %q, %v", data, err, c.data, c.failure)
 			}
 			far.Close()
-			eventually(t, "the session to be closed", far.channel.mux.session.IsClosed)
+			testwait.For(t, "the session to be closed", far.channel.mux.session.IsClosed)
 		})
 	}
 }

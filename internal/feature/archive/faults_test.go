@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/feature/archive/bucket"
 	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/persistence"
 )
 
@@ -133,7 +134,7 @@ func (r *rig) run(d time.Duration, size int) (lag time.Duration) {
 			rows = appendSet(append(rows[:0], make([]byte, 12)...), "U", value)
 			r.Tap().Add(r.at.Number, appendSet(rows, "!state", binary.BigEndian.AppendUint64(nil, uint64(r.at.Time))))
 		}
-		<-time.After(step)
+		time.Sleep(testwait.Virtual(step))
 		r.Report(host.Progress{Identity: host.Identity{Shard: host.Unsharded}, Leads: true, Time: time.Now().UnixMicro(),
 			Checkpoint: func(dir string) error { return files.CopyTree(r.empty, dir) }})
 		lag = max(lag, time.Duration(r.status().Lag)*time.Microsecond)

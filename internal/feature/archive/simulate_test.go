@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence"
 )
 
@@ -233,7 +234,7 @@ func (n *node) audit(c *Contents, r *rand.Rand) {
 }
 
 func TestSimulate(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	for seed := range testseed.Range(uint64(*seeds)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, r := newNode(t), rand.New(rand.NewPCG(seed, 1))
 			n.settle()

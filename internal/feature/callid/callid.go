@@ -15,15 +15,16 @@ import (
 const (
 	// A record's key is ID@user, and its time is that of the call in Unix ms. Its value is the call's fingerprint (u64),
 	// the reply's RESP version (u8) and the reply, which is empty if it was too large.
-	queueClass = 'i'
+	queueClass = engine.ClassByUser
 	queueName  = "{i}" // one hash slot keeps the rows together in the store
 	headerSize = 9
 
 	maxID    = 64
 	maxReply = 1 << 20
 	// minAge is how long a record is safe from eviction, in ms. Our clients retry for a shorter time.
-	minAge    = 15_000
-	dropBatch = 256
+	minAge       = 15_000
+	dropBatch    = 256
+	scannedUsers = 256
 )
 
 const (
@@ -51,6 +52,7 @@ type Table struct {
 	records                    *engine.Queue
 	running                    [][]byte // keys of the calls in progress; those from depth on are spare buffers
 	depth                      int
+	scanned                    int // the user at whom the search for expired records continues
 	scratch                    []byte
 	oldest                     [engine.PrefetchBatch][]byte // scratch of Drop
 	replayed, evicted, refused uint64
@@ -126,7 +128,7 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 	if c.Spec.CallFlags(c.Args)&command.MayReplicate == 0 { // no-writes
 		return do(c)
 	}
-	if err := t.admit(c.Env, memory); err != nil {
+	if err := t.admit(c.Env, user, memory); err != nil {
 		t.refused++
 		return err
 	}
@@ -187,48 +189,20 @@ func (t *Table) fingerprint(c *command.Ctx) uint64 {
 }
 
 // admit makes sure that one more record can be stored.
-func (t *Table) admit(env *command.Env, memory int64) error {
+func (t *Table) admit(env *command.Env, user string, memory int64) error {
 	if env.RefuseWrites != nil && env.Removals == command.AllRemovals {
 		return errDisk // records hold replies, such as leased jobs, and would take more space than the calls free
 	}
 	if t.KS.Linked() || t.KS.Following {
 		return errState
 	}
-	if t.queue().Memory() >= memory {
-		t.Drop()
-	}
-	if t.queue().Memory() >= memory {
+	if !t.hasRoom(user, memory) {
 		return errFull
 	}
 	if t.KS.RequireNewestFormat() != nil {
 		return errFormat
 	}
 	return nil
-}
-
-// Due reports whether the oldest record has expired or must be evicted at the time now, in Unix ms.
-func (t *Table) Due(now int64) bool {
-	if len(t.KS.Queues()) == 0 { // the loop has less to do while no queue exists
-		return false
-	}
-	ttl, memory := t.Limits()
-	q := t.queue()
-	return q.Len() > 0 && (now-q.Next() >= ttl || now-q.Next() >= minAge && q.Memory() >= memory)
-}
-
-// Drop deletes a batch of due records in the running unit. Those of one millisecond go together, so that they can be prefetched.
-func (t *Table) Drop() {
-	ttl, _ := t.Limits()
-	for n := 0; n < dropBatch && t.Due(t.KS.Now()); {
-		q := t.queue()
-		early := q.Next()+ttl > t.KS.Now()
-		for _, key := range t.oldest[:q.Earliest(&t.oldest)] {
-			n++
-			if !q.Park(key) && q.Delete(key) && early {
-				t.evicted++
-			}
-		}
-	}
 }
 
 // Info returns the names and values of the fields in INFO stats.

@@ -14,6 +14,8 @@ type Conn interface {
 	HasRoom() bool
 	// Send writes a message, which must not leave the server until the turn is durable. It may end subscriptions.
 	Send(ch Channel, message []byte, turn uint64)
+	// End tells the client why a subscription ends, and calls Unsubscribe.
+	End(ch Channel, why string)
 }
 
 // A Subscriber is a connection with its subscriptions.

@@ -47,6 +47,7 @@ func (l *lab) Run(q *Query, reads *engine.Reads) Result {
 
 func (l *lab) HasRoom() bool                { return true }
 func (l *lab) Send(Channel, []byte, uint64) {}
+func (l *lab) End(Channel, string)          { panic("a single user never gives way") }
 
 func (l *lab) watch(function string, n int) {
 	for i := range n {

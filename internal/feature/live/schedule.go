@@ -194,8 +194,7 @@ func (t *Table) accept(q *Query, r Result) {
 	case reads.TooMany:
 		r.Err = errKeys(t.limits.Keys)
 	}
-	room := max(t.limits.Memory-t.memory, 0) + q.memory - q.size() - len(reads.List)*edgeBytes
-	if room < 0 {
+	if !t.fits(q, 0, len(reads.List)) {
 		reads.List, r.Err = reads.List[:0], errMemory
 	}
 	if len(reads.List) == 0 { // the function has not run
@@ -206,7 +205,7 @@ func (t *Table) accept(q *Query, r Result) {
 		q.setResult(r.Reply)
 		if len(q.message) > t.limits.Reply {
 			r.Err = t.limits.ReplyTooLarge()
-		} else if cap(q.message) > room {
+		} else if !t.fits(q, cap(q.message), len(reads.List)) {
 			r.Err = errMemory
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/fair"
 	"github.com/evald/evald/internal/feature/disclose"
 )
 
@@ -20,8 +21,14 @@ func (t *Table) Info() []any {
 		}
 	}
 	return []any{"live_queries", len(t.queries), "live_subscriptions", t.subscriptions, "live_slow_subscribers", len(t.full),
-		"live_memory_bytes", t.memory, "live_lag_ms", lag / 1e6, "live_runs", t.Stats.Runs, "live_run_usec", t.Stats.Nanos / 1000,
-		"live_errors", t.Stats.Errors, "live_messages", t.Stats.Messages}
+		"live_memory_bytes", t.Memory(), "live_lag_ms", lag / 1e6, "live_runs", t.Stats.Runs, "live_run_usec", t.Stats.Nanos / 1000,
+		"live_errors", t.Stats.Errors, "live_messages", t.Stats.Messages, "live_displaced", t.Stats.Displaced}
+}
+
+// Top calls show for each limit, with the n users who hold the most of it.
+func (t *Table) Top(n int, show func(pool string, holdings []fair.Holding)) {
+	show("live_queries", t.seats.Top(n))
+	show("live_memory_bytes", t.memory.Top(n))
 }
 
 // List is PUBSUB LIVE [count], for a client of the given user. The queries that have taken the most time come first.

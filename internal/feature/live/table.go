@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/fair"
 )
 
 // Limits are the parameters live-*.
@@ -59,7 +60,7 @@ type Query struct {
 
 	edges []edge
 	place
-	memory int
+	seat, memory fair.Claim[*Query]
 
 	runs, nanos int64
 	reads       int
@@ -91,7 +92,7 @@ type Channel struct {
 func (s *Subscription) Query() *Query { return s.query }
 
 // Stats are counters for INFO.
-type Stats struct{ Runs, Nanos, Errors, Messages int64 }
+type Stats struct{ Runs, Nanos, Errors, Messages, Displaced int64 }
 
 // Table has all live queries of a server.
 type Table struct {
@@ -103,7 +104,7 @@ type Table struct {
 
 	queries       map[string]*Query
 	subscriptions int
-	memory        int
+	seats, memory fair.Pool[*Query] // a query takes one seat, and its bytes with those of its subscriptions
 	index
 	scheduler
 	outbox
@@ -118,7 +119,7 @@ func (t *Table) Init(ks *engine.Keyspace, host Host, limits *Limits) {
 func (t *Table) Len() int { return len(t.queries) }
 
 // Memory returns the approximate bytes of all queries and subscriptions.
-func (t *Table) Memory() int64 { return int64(t.memory) }
+func (t *Table) Memory() int64 { return t.memory.Total() }
 
 // Approximate bytes, with the entries of maps.
 const (
@@ -146,9 +147,9 @@ func (c Call) size() int {
 	return n
 }
 
-// Admit returns an error if subscriptions to these calls would exceed a limit.
+// Admit returns an error if subscriptions to these calls would exceed a limit. It first ends the queries that must give way.
 func (t *Table) Admit(s Scope, calls []Call) error {
-	added, memory := map[string]bool{}, t.memory
+	added, memory := map[string]bool{}, 0
 	for _, c := range calls {
 		if len(c.Keys) > t.limits.Keys {
 			return errKeys(t.limits.Keys)
@@ -160,9 +161,9 @@ func (t *Table) Admit(s Scope, calls []Call) error {
 		memory += subscriptionBytes
 	}
 	switch {
-	case len(added) > 0 && len(t.queries)+len(added) > t.limits.Queries:
+	case !t.seats.MakeRoom(s.User, int64(len(added)), int64(t.limits.Queries), t.giveWay):
 		return command.Error(fmt.Sprintf("ERR too many live queries: the limit is %d (live-max-queries)", t.limits.Queries))
-	case memory > t.limits.Memory:
+	case !t.memory.MakeRoom(s.User, int64(memory), int64(t.limits.Memory), t.giveWay):
 		return errMemory
 	}
 	return nil
@@ -179,8 +180,8 @@ func (t *Table) Subscribe(to *Subscriber, ch Channel, s Scope, c Call) {
 	q := t.queries[id]
 	if q == nil {
 		q = &Query{Call: c, Scope: s, id: id, subscriptions: map[*Subscription]struct{}{}}
-		t.queries[id] = q
-		t.recount(q)
+		t.queries[id], q.seat.Item, q.memory.Item = q, q, q
+		t.seats.Set(&q.seat, q.User, 1)
 	}
 	sub := &Subscription{Channel: ch, query: q, subscriber: to, after: q.begun}
 	q.subscriptions[sub], q.joined = struct{}{}, true
@@ -190,7 +191,7 @@ func (t *Table) Subscribe(to *Subscriber, ch Channel, s Scope, c Call) {
 	}
 	to.Subscriptions[ch] = sub
 	t.subscriptions++
-	t.memory += subscriptionBytes
+	t.recount(q)
 	t.markStale(q)
 }
 
@@ -205,20 +206,38 @@ func (t *Table) Unsubscribe(from *Subscriber, ch Channel) {
 	delete(q.subscriptions, sub)
 	from.forget(sub)
 	t.subscriptions--
-	t.memory -= subscriptionBytes
 	if len(q.subscriptions) > 0 {
+		t.recount(q)
 		return
 	}
 	t.unlink(q)
 	t.unschedule(q)
-	t.memory -= q.memory
+	t.seats.Release(&q.seat)
+	t.memory.Release(&q.memory)
 	if delete(t.queries, q.id); len(t.queries) == 0 {
 		t.queries, t.heads, t.filter, t.ks.OnChange = nil, nil, nil, nil
 	}
 }
 
+func (q *Query) bytes(message, edges int) int64 {
+	return int64(q.size() + message + edges*edgeBytes + len(q.subscriptions)*subscriptionBytes)
+}
+
 func (t *Table) recount(q *Query) {
-	n := q.size() + cap(q.message) + cap(q.edges)*edgeBytes
-	t.memory += n - q.memory
-	q.memory = n
+	t.memory.Set(&q.memory, q.User, q.bytes(cap(q.message), cap(q.edges)))
+}
+
+// fits reports whether q can have a message of that size, and that many edges. Other users' queries may give way.
+func (t *Table) fits(q *Query, message, edges int) bool {
+	return t.memory.MakeRoom(q.User, q.bytes(message, edges)-q.memory.Size(), int64(t.limits.Memory), t.giveWay)
+}
+
+// Shed ends the oldest query of the user whose queries take the most memory. There must be one.
+func (t *Table) Shed() { t.giveWay(t.memory.Oldest(t.memory.Largest().User).Item) }
+
+func (t *Table) giveWay(q *Query) {
+	t.Stats.Displaced++
+	for sub := range q.subscriptions {
+		sub.subscriber.Conn.End(sub.Channel, "TRYAGAIN live queries have reached a limit, and this user holds the most of it")
+	}
 }

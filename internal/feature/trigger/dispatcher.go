@@ -4,6 +4,7 @@ package trigger
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -357,6 +358,15 @@ func (d *Dispatcher) fail(b *binding, text string) error {
 		}
 	}
 	return command.Error(text)
+}
+
+// Redact returns an error of Fire without data. Its code remains, and the kind and name that fail has appended.
+func Redact(err error) string {
+	text, source := err.Error(), ""
+	if i := strings.LastIndex(text, " ("); i >= 0 {
+		source = text[i:]
+	}
+	return disclose.Error(text) + source
 }
 
 // report passes a failure to the host.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var seeds = flag.Int("seeds", 200, "how many simulations to run")
@@ -195,7 +197,7 @@ func (w *world) converge() error {
 }
 
 func simulate(bug string) error {
-	for seed := range *seeds {
+	for seed := range testseed.Range(*seeds) {
 		w := newWorld(seed, 2, bug)
 		for range 500 {
 			w.step()

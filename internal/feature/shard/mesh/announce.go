@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/base/storeformat"
@@ -175,14 +174,13 @@ func (m *Mesh) Refresh() {
 	}
 }
 
-// askTime limits how long unreachable shards delay a start. It includes a key derivation by the other node, which takes
-// several hundred milliseconds on a slow or busy CPU.
-const askTime = 2 * time.Second
-
 // askAll waits for the table of the first other machine that answers, so that an outdated store is refused before it serves or
 // commits anything. The shards of this machine are starting too, and may be as old.
+//
+// The timeouts are those of any call. An unreachable machine fails at the TCP connect. One that accepts the connection gets longer,
+// because its key derivation can take seconds on a busy CPU.
 func (m *Mesh) askAll(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var peers []topo.Peer
 	var asking sync.WaitGroup

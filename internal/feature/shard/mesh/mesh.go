@@ -1,4 +1,3 @@
-// Package mesh implements shard.Network, and carries the messages of package topo. Any goroutine may use a Mesh.
 package mesh
 
 import (
@@ -28,6 +27,7 @@ type Transport interface {
 	DialBulk(ctx context.Context, n cluster.Node) (net.Conn, error)
 	AcceptShards(func(net.Conn))
 	RoundTrip() time.Duration
+	DerivingKey() bool
 }
 
 // Options describe one process.

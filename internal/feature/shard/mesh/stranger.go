@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	probation    = 3 * time.Second // the longest backoff of any release, and a handshake on a slow or busy CPU
-	strangerTime = 5 * time.Second // for which a call counts
+	probation    = 3 * time.Second  // the longest backoff of any release, and a handshake
+	maxProbation = 15 * time.Second // callers with a wrong secret can keep the key derivation busy
+	strangerTime = 5 * time.Second  // for which a call counts
 )
 
 // A stranger is a leader of another cluster that expects one of its own nodes at this address.
@@ -53,14 +54,21 @@ func (m *Mesh) listenForStrangers(ctx context.Context) error {
 		}
 		_ = send(c, "it is starting") // the caller tries again in any case
 	})
-	select {
-	case err := <-found:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(probation):
-		return nil
+	// A first call needs a key derivation, which takes seconds on a busy machine. That time does not count, nor does a pause of the process.
+	const step = 100 * time.Millisecond
+	for left, began := probation, time.Now(); left > 0 && time.Since(began) < maxProbation; {
+		select {
+		case err := <-found:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(step):
+		}
+		if left -= step; m.opts.Transport.DerivingKey() {
+			left = max(left+step, time.Second)
+		}
 	}
+	return nil
 }
 
 // noteStranger is called with the lock held. Only a cluster that was created at this address stops. A process that has joined a cluster,

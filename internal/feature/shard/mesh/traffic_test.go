@@ -23,6 +23,7 @@ import (
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/topo"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var shardCounts = flag.String("shards", "3,6", "cluster sizes of TestTraffic")
@@ -42,6 +43,8 @@ type endpoint struct {
 func (e endpoint) Wake()                         {}
 func (e endpoint) Decide(Request) error          { return nil }
 func (e endpoint) AcceptShards(f func(net.Conn)) { e.listeners.Store(e.port, f) }
+
+func (e endpoint) DerivingKey() bool { return false }
 
 func (e endpoint) RoundTrip() time.Duration { return 0 }
 
@@ -105,7 +108,7 @@ func (sim *simulation) open(t *testing.T, r *topo.Registry, number int, node clu
 	}
 	m.Attach(e)
 	m.running.Go(func() { // as the server's housekeeping does
-		for c := clock.New(nil); m.ctx.Err() == nil; ctxtime.Sleep(m.ctx, 100*time.Millisecond) {
+		for c := clock.New(nil); m.ctx.Err() == nil; ctxtime.Sleep(m.ctx, testwait.Virtual(100*time.Millisecond)) {
 			m.Clock(&c)
 		}
 	})
@@ -120,7 +123,7 @@ type traffic struct{ Connections, Messages, Bytes int64 }
 // measure returns the traffic of an event and the time after it, by when every process must know the truth.
 func (sim *simulation) measure(t *testing.T, d time.Duration, event func()) traffic {
 	event()
-	ctxtime.Sleep(t.Context(), d)
+	ctxtime.Sleep(t.Context(), testwait.Virtual(d))
 	synctest.Wait()
 	for _, want := range sim.shards {
 		ranges := want.Slots.Ranges()

@@ -1,16 +1,3 @@
-// Package move moves slots between shards, as a two-phase commit that the source decides:
-//
-//	source                                 target
-//	connecting       Offer   ->  <- Accept    importing: its keys are hidden
-//	copying          Data    ->  <- Ack
-//	frozen           Prepare ->  <- Prepared  prepared (durable): only the source can end the import
-//	released         Commit  ->  <- Done      owns the slots (durable)
-//	(durable, the commit point)
-//
-// The source stores nothing before the release, so a move that it does not know is aborted. The target finds out by Query.
-// Messages may be lost, late or duplicated, and may reach a former leader.
-//
-// Machine has no I/O, clock or goroutine. The event loop of a shard's leader runs it. Links carries its messages.
 package move
 
 import (

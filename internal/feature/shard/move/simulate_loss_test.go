@@ -86,7 +86,8 @@ func (l *loss) strike() {
 	l.known.Merge(topo.Update{Registry: registry})
 }
 
-// start runs a copy for a while, later than all else, without client writes. It is the last one written then.
+// start runs a copy for a while, later than all else, without client writes. It is the last one written then. A start also writes
+// mesh.StateFile, and internal/tool/salvage takes only a directory without that file for a backup.
 func (l *loss) start(c *recovery.Copy, id uint64) {
 	var at int64
 	for i := range l.shards {
@@ -95,7 +96,7 @@ func (l *loss) start(c *recovery.Copy, id uint64) {
 	if l.bug != "lineage ignored" {
 		c.Lineage = topo.Lineage{{ID: id, From: c.Time, At: at, Epoch: c.Epoch}}
 	}
-	c.Time = at + 1
+	c.Time, c.Backup = at+1, false
 }
 
 // plan waits as the command does, and returns nil if nothing has survived.
@@ -254,7 +255,7 @@ func (l *loss) verify() {
 	}
 }
 
-// misdated reports the exception that docs/internals/design.md states: a prepared copy has the time of a write that its source never
+// misdated reports the exception that docs/operate/recovery.md states: a prepared copy has the time of a write that its source never
 // committed, because a deposed leader made it or an outage lost it, and the source's later writes have earlier times.
 func (l *loss) misdated(slot int) bool {
 	return slices.ContainsFunc(l.survivors, func(s survivor) bool {
@@ -319,8 +320,16 @@ func simulateLoss(seed int, bug string, seen map[string]int) error {
 }
 
 func TestSimulateLoss(t *testing.T) {
+	list := []int{
+		1983,             // only a dropped copy has the handover that shows another copy to be outdated
+		3423, 6773, 9881, // a backup has been started, and a directory has a newer fragment of its slots
+		1438268741, // a failover undoes the release of a shard's last slots, while shard 0 is ahead
+	}
+	for i := range *seeds {
+		list = append(list, *firstSeed+i)
+	}
 	seen := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for _, seed := range list {
 		if err := simulateLoss(seed, "", seen); err != nil {
 			t.Fatalf("-seed %d: %v", seed, err)
 		}

@@ -70,7 +70,7 @@ func (n *node) NowMicros() int64 {
 // followFirst samples the time of shard 0, as the mesh does.
 func (n *node) followFirst() {
 	n.NowMicros()
-	n.clock.Unobserved = n.live.own.Slots.Len() == 0 && n.live.own.Prepared == nil
+	n.clock.Unobserved = n.live.own.Vacant()
 	if first := n.shards[0].leader; n.number != 0 && first != nil && (n.sampled == 0 || n.now-n.sampled > 2*time.Second) {
 		g := first.clock.Guide()
 		g.Time += int64(n.delay(3*ms) - 3*ms/2)

@@ -82,8 +82,8 @@ type planner struct {
 	owner  *[slots.Count]uint16
 	spare  *Shard // the first that is rebuilt, or nil
 
-	dropped map[*Copy]int64 // the losers of divergences, with the times of those
-	lacks   map[*Copy]int64 // from when a copy lacks commits of a dropped one
+	cutoff        timeLimits // of the dropped copies: see diverge.go
+	completeUntil timeLimits // from then on, a copy lacks commits of a history that was not kept
 }
 
 // New plans a recovery. The running copies must be from one instant. known is all that the survivors remember of the topology. With
@@ -95,7 +95,7 @@ func New(copies []*Copy, known *topo.Table, rebuild bool) (*Plan, error) {
 	p := &planner{copies: slices.Clone(copies), owner: &known.Topology().Owner}
 	newestFirst := func(a, b *Copy) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), p.compare(b, a)) }
 	slices.SortStableFunc(p.copies, newestFirst)
-	p.resolve()
+	p.resolveDivergences()
 	slices.SortStableFunc(p.copies, newestFirst)
 	if err := p.listShards(known.Registry, rebuild); err != nil {
 		return nil, err
@@ -222,11 +222,11 @@ func (c *Copy) handovers() []*engine.Handover {
 
 func (p *planner) version(c *Copy, slot int) (v version, ok bool) {
 	if c.Slots.Has(slot) {
-		return version{c, true, p.isDropped(c), until(p.dropped, c, c.Time)}, true
+		return version{c, true, p.isDropped(c), p.cutoff.clamp(c, c.Time)}, true
 	}
 	for _, h := range c.handovers() {
 		if h.Slots.Has(slot) { // release 0.2 did not store the time of a prepare
-			return version{c, false, p.isDropped(c), until(p.dropped, c, cmp.Or(h.Time, c.Time))}, true
+			return version{c, false, p.isDropped(c), p.cutoff.clamp(c, cmp.Or(h.Time, c.Time))}, true
 		}
 	}
 	return v, false
@@ -257,11 +257,11 @@ func (p *planner) sources(slot int) (piece Piece) {
 			fragments = append(fragments, c)
 		}
 	}
-	piece.Whole, piece.Time, piece.Owned = best.Copy, until(p.lacks, best.Copy, best.time), best.owned
+	piece.Whole, piece.Time, piece.Owned = best.Copy, p.completeUntil.clamp(best.Copy, best.time), best.owned
 	// Next to a current copy, a fragment would only bring back deleted keys. A running shard is about to purge its fragments, and
 	// they cannot be merged with others.
 	for _, c := range fragments {
-		if !c.Running && (best.Copy == nil || best.Backup && !c.Backup && until(p.dropped, c, c.Time) > best.time) {
+		if !c.Running && (best.Copy == nil || best.Backup && !c.Backup && p.cutoff.clamp(c, c.Time) > best.time) {
 			piece.Fragments = append(piece.Fragments, c)
 		}
 	}
