@@ -73,7 +73,7 @@ func (c *Console) handlers() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /console/":          pages().ServeHTTP,
 		"POST /console/login":    c.login,
-		"POST /console/logout":   c.with(c.logout),
+		"POST /console/logout":   c.withCookie(c.logout),
 		"GET /console/session":   c.with(c.showSession),
 		"POST /console/run":      c.with(c.run),
 		"POST /console/check":    c.with(c.check),
@@ -150,19 +150,23 @@ func pages() http.Handler {
 // peer is the console's end of a connection. The server sees the browser's address at the other end.
 type peer struct {
 	net.Conn
-	remote, local net.Addr
+	remote, local  net.Addr
+	user, password string
 }
+
+// ConsoleLogin makes the server close the connection when these credentials are revoked.
+func (p peer) ConsoleLogin() (user, password string) { return p.user, p.password }
 
 func (p peer) RemoteAddr() net.Addr { return p.remote }
 func (p peer) LocalAddr() net.Addr  { return p.local }
 
 // dial opens a connection to the server for a request's browser. It returns nil if there is no server yet.
-func (c *Console) dial(r *http.Request) net.Conn {
+func (c *Console) dial(r *http.Request, user, password string) net.Conn {
 	s := c.server.Load()
 	if s == nil {
 		return nil
 	}
-	p := peer{remote: &net.TCPAddr{}, local: &net.TCPAddr{}}
+	p := peer{remote: &net.TCPAddr{}, local: &net.TCPAddr{}, user: userName(user), password: password}
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		p.remote = net.TCPAddrFromAddrPort(from)
 	}

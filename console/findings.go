@@ -24,7 +24,8 @@ const maxFindings = 8
 const (
 	slowCommit   = 10_000 // us
 	slowTurn     = 10_000 // us, p99
-	busyLoop     = 0.7
+	busyLoop     = 0.7    // web/now.js warns of hot keys from the same load
+	busyThread   = 0.8
 	fullMemory   = 0.9
 	manyErrors   = 0.05 // of the commands
 	fewHits      = 0.5
@@ -231,6 +232,10 @@ func (f *findings) loop(p *point, costs []cost) {
 			view = "functions/" + costs[i].Name
 		}
 		f.since(f.add(share > 0.9, view, "%s", text), busy, busyLoop)
+	}
+	if share := p.values[ioBusy]; share >= busyThread {
+		const text = "An I/O thread is busy %.0f %% of the time. Raise io-threads if the machine has idle cores."
+		f.since(f.add(false, "", text, 100*min(share, 1)), ioBusy, busyThread)
 	}
 	if t := p.values[turnP99]; t >= slowTurn {
 		f.since(f.add(true, "slow", "The p99 wait for other clients' commands is %s.", duration(t)), turnP99, slowTurn)

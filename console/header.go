@@ -14,7 +14,7 @@ import (
 
 // header answers with the header of one function in a source, or of a script if the name is empty. Given a call, it also
 // builds the keys that have templates.
-func (c *Console) header(w http.ResponseWriter, r *http.Request, _ *session) {
+func (c *Console) header(w http.ResponseWriter, r *http.Request, s *session) {
 	var ask struct {
 		Source, Name string
 		Call         *struct {
@@ -30,7 +30,7 @@ func (c *Console) header(w http.ResponseWriter, r *http.Request, _ *session) {
 	headers, _, _ := check.Headers(ask.Source) // a source that does not parse has no hints
 	for _, h := range headers {
 		if len(h.Problems) == 0 && (ask.Name == "" || strings.EqualFold(h.Name, ask.Name)) {
-			found = h.Pattern
+			found = h.CalledBy(s.user)
 		}
 	}
 	hints := func(params []scripts.Param) []string {

@@ -47,13 +47,14 @@ const (
 	keys
 	diskLive // bytes of the store's tables
 	diskReclaimable
+	ioBusy // share of the time in which the busiest I/O thread worked
 	seriesCount
 )
 
 func seriesNames() [seriesCount]string {
 	return [...]string{"ops", "busy", "turnP50", "turnP99", "commit", "sync", "reads", "hits", "memory", "data", "clientBuffers",
 		"scripts", "undo", "garbage", "store", "clients", "blocked", "evicted", "expired", "errors", "faults", "received", "sent", "lag", "keys",
-		"live", "reclaimable"}
+		"live", "reclaimable", "io"}
 }
 
 // point is what happened between two readings.
@@ -127,6 +128,7 @@ func between(a, b *reading) point {
 		received: rate("total_net_input_bytes"), sent: rate("total_net_output_bytes"),
 		lag: b.slowestFollower(), keys: float64(b.info.Keys()),
 		diskLive: b.number("store_live_bytes"), diskReclaimable: b.number("store_reclaimable_bytes"),
+		ioBusy: busiestThread(a, b) / seconds,
 	}
 	p := point{at: b.at}
 	for i := range v {

@@ -113,6 +113,9 @@ func TestFindings(t *testing.T) {
 			r.Scripts = []scripting.Figures{{Name: "report", Usage: command.Usage{Calls: uint64(i), Nanos: uint64(i) * 1.7e9}}}
 			return r
 		}, "The event loop is busy 95 % of the time. 89 % of that is report."},
+		{"busy I/O thread", func(i int) *reading {
+			return figures(time.Time{}, fmt.Sprint("io_thread_1:busy_usec=", i*100_000), fmt.Sprint("io_thread_2:busy_usec=", i*1_800_000))
+		}, "An I/O thread is busy 90 % of the time. Raise io-threads if the machine has idle cores."},
 		{"failing function", func(i int) *reading {
 			r := figures(time.Time{})
 			r.Scripts = []scripting.Figures{{Name: "pay", Usage: command.Usage{Calls: uint64(i) * 4, Nanos: uint64(i)}, Errors: map[string]uint64{"ERR": uint64(i)}}}

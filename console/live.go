@@ -39,7 +39,7 @@ var about = [...]string{"evald_version", "redis_version", "role", "uptime_in_sec
 	"tcp_port", "cluster_enabled", "connected_slaves", "master_link_status", "durable", "store_disk_free_bytes"}
 
 func (s *snapshot) describe(h *history, now *reading, all []cost, names bool) {
-	s.About = map[string]string{}
+	s.About = map[string]string{"threads": now.threadLoads()}
 	for _, name := range about {
 		s.About[name] = now.info[name]
 	}
@@ -116,6 +116,9 @@ func (c *Console) watch(ctx context.Context) {
 			}
 		}
 		c.sessions.tidy(time.Now())
+		for _, s := range c.sessions.all() {
+			_, _ = c.verify(s) // so that an idle session does not return when its user is turned on again
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -144,14 +147,19 @@ func (c *Console) maySeeScripts(r *http.Request, s *session) (bool, error) {
 	return !bytes.Contains(reply, []byte("NOPERM")), err
 }
 
-// lookAgain is how long a stream goes on before the browser must ask anew. Its user may have lost rights meanwhile.
+// lookAgain is how long a stream lasts before the browser must reconnect.
 const lookAgain = time.Minute
 
 // maxStreams leaves most connections of the HTTP port to health checks and monitoring.
 const maxStreams = server.HTTPFiles / 2
 
-// live sends a snapshot now, and whenever there is a new one, as server-sent events.
+// live sends a snapshot now, and whenever there is a new one, as server-sent events. Any change to the user ends the stream.
 func (c *Console) live(w http.ResponseWriter, r *http.Request, s *session) {
+	rules, err := c.verify(s)
+	if err != nil {
+		fail(w, status(err), err)
+		return
+	}
 	if !c.maySee(w, r, s) {
 		return
 	}
@@ -173,6 +181,9 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request, s *session) {
 	end := time.After(lookAgain)
 	for {
 		now, next := c.history.latest(names)
+		if current, _ := c.verify(s); current != rules {
+			return
+		}
 		if !now.Point.at.IsZero() {
 			text, err := json.Marshal(now)
 			if err != nil {
@@ -187,6 +198,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request, s *session) {
 		}
 		select {
 		case <-next:
+		case <-s.life.Done():
+			return
 		case <-end:
 			return
 		case <-r.Context().Done():

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -24,10 +25,12 @@ const (
 	maxCommands = 1000    // of a request
 	maxReply    = 8 << 20 // bytes of the answer to a request
 	runTime     = 30 * time.Second
+	endGrace    = time.Second // for the replies of a session that has ended, perhaps by its own command
 )
 
 var (
 	errNoServer   = errors.New("the server is starting")
+	errNoSession  = errors.New("log in first")
 	errClosed     = errors.New("the server closed the connection")
 	errTooLong    = errors.New("the replies are too large to display")
 	errNoDatabase = errors.New("there is no such database, or you may not use it")
@@ -42,7 +45,7 @@ type conn struct {
 
 // connect opens a connection and logs in.
 func (c *Console) connect(r *http.Request, user, password string) (*conn, error) {
-	nc := c.dial(r)
+	nc := c.dial(r, user, password)
 	if nc == nil {
 		return nil, errNoServer
 	}
@@ -73,7 +76,7 @@ func (c *Console) connect(r *http.Request, user, password string) (*conn, error)
 func status(err error) int {
 	var reply respclient.Error
 	switch {
-	case errors.As(err, &reply):
+	case errors.As(err, &reply), err == errNoSession:
 		return http.StatusUnauthorized
 	case errors.Is(err, errTooLong):
 		return http.StatusRequestEntityTooLarge
@@ -124,6 +127,9 @@ func (c *Console) do(r *http.Request, s *session, db int, commands [][]string) (
 	if err != nil {
 		return nil, err
 	}
+	// The server knows nothing of a logout, and a leader nothing of the password of a connection that a follower proxies.
+	stop := context.AfterFunc(s.life, func() { x.SetDeadline(time.Now().Add(endGrace)) })
+	defer stop()
 	if db != x.db {
 		answer, err := x.exchange([]string{"SELECT", strconv.Itoa(db)})
 		if err == nil && isError(answer) {

@@ -1,13 +1,17 @@
 package console
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,11 +31,14 @@ const (
 
 type session struct {
 	id, token, user, password string
+	remote                    bool // it began on another machine, so its user needs a password
 
-	mu    sync.Mutex
-	used  time.Time
-	free  []*conn // connections that no request uses
-	ended bool
+	life   context.Context // ends with the session
+	cancel context.CancelFunc
+
+	mu   sync.Mutex
+	used time.Time
+	free []*conn // connections that no request uses
 }
 
 // sessions are all sessions by id.
@@ -59,10 +66,21 @@ func (l *sessions) add(s *session) {
 	l.byID[s.id] = s
 }
 
-func (l *sessions) find(id string) *session {
+// find returns the session of a request's cookie, or nil.
+func (l *sessions) find(r *http.Request) *session {
+	id, err := r.Cookie(cookie(r))
+	if err != nil {
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.byID[id]
+	return l.byID[id.Value]
+}
+
+func (l *sessions) all() []*session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Values(l.byID))
 }
 
 func (l *sessions) remove(s *session) {
@@ -96,9 +114,7 @@ func (s *session) lastUse() time.Time {
 }
 
 func (s *session) end() {
-	s.mu.Lock()
-	s.ended = true
-	s.mu.Unlock()
+	s.cancel()
 	s.release()
 }
 
@@ -137,7 +153,7 @@ func (s *session) take(c *Console, r *http.Request) (*conn, error) {
 func (s *session) give(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended || len(s.free) >= maxFreeConns {
+	if s.life.Err() != nil || len(s.free) >= maxFreeConns {
 		c.Close()
 		return
 	}
@@ -156,15 +172,43 @@ func cookie(r *http.Request) string {
 // view answers a request of a session.
 type view func(w http.ResponseWriter, r *http.Request, s *session)
 
-// with finds the request's session. A POST must have its token.
+// userName returns the ACL user of a login, whose name may be empty.
+func userName(given string) string { return cmp.Or(given, "default") }
+
+// verify returns the ACL rules of a session's user. It ends the session if its login would now be refused.
+func (c *Console) verify(s *session) (rules string, err error) {
+	server := c.server.Load()
+	if server == nil {
+		return "", errNoServer
+	}
+	rules, known := server.LoginRules(userName(s.user), s.password)
+	switch {
+	case !known:
+		return "", errNoServer
+	case rules == "", s.life.Err() != nil, s.remote && server.TakesAnyPassword(s.user):
+		c.sessions.remove(s)
+		return "", errNoSession
+	}
+	return rules, nil
+}
+
+// with is withCookie for a session whose login is still valid.
 func (c *Console) with(v view) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		var s *session
-		if id, err := r.Cookie(cookie(r)); err == nil {
-			s = c.sessions.find(id.Value)
+	return c.withCookie(func(w http.ResponseWriter, r *http.Request, s *session) {
+		if _, err := c.verify(s); err != nil {
+			fail(w, status(err), err)
+			return
 		}
+		v(w, r, s)
+	})
+}
+
+// withCookie finds the request's session. A POST must have its token.
+func (c *Console) withCookie(v view) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s := c.sessions.find(r)
 		if s == nil {
-			fail(w, http.StatusUnauthorized, errors.New("log in first"))
+			fail(w, http.StatusUnauthorized, errNoSession)
 			return
 		}
 		if r.Method != http.MethodGet && subtle.ConstantTimeCompare([]byte(r.Header.Get("X-Token")), []byte(s.token)) == 0 {
@@ -212,7 +256,11 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	if who.User != "" {
 		c.failures.succeed(from)
 	}
-	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, used: time.Now()}
+	if previous := c.sessions.find(r); previous != nil {
+		c.sessions.remove(previous)
+	}
+	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, remote: !isLocal(r), used: time.Now()}
+	s.life, s.cancel = context.WithCancel(context.Background())
 	s.give(conn)
 	c.sessions.add(s)
 	http.SetCookie(w, &http.Cookie{Name: cookie(r), Value: s.id, Path: "/console/", HttpOnly: true, Secure: r.TLS != nil,
@@ -222,11 +270,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 
 // showSession tells a page who it serves, and gives it the session's token.
 func (c *Console) showSession(w http.ResponseWriter, r *http.Request, s *session) {
-	user := s.user
-	if user == "" {
-		user = "default"
-	}
-	answer(w, map[string]any{"user": user, "token": s.token, "readOnly": c.o.ReadOnly, "open": s.user == ""})
+	answer(w, map[string]any{"user": userName(s.user), "token": s.token, "readOnly": c.o.ReadOnly, "open": s.user == ""})
 }
 
 func (c *Console) logout(w http.ResponseWriter, r *http.Request, s *session) {

@@ -35,7 +35,7 @@ type collector struct {
 type descriptions struct {
 	build, errors, dbKeys, dbExpiring, dbTTL, replicaLag, replicaOffset *prometheus.Desc
 	replicaUp, unreachable, alternate, turns, commits                   *prometheus.Desc
-	userCalls, userTime                                                 *prometheus.Desc
+	userCalls, userTime, userShare, threadBusy, threadClients           *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	scriptWait, scriptWaitMax, scriptLongWaits                          *prometheus.Desc
@@ -50,8 +50,11 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		build: desc("build_info", "Always 1. Labels give the evald version and the compatible Redis version.",
 			"version", "redis"),
 		errors:        desc("errors_total", "Error replies, by code.", "code"),
+		userShare:     desc("user_share", "What a user holds of a shared limit, for the 20 users with the most.", "pool", "user"),
 		userCalls:     desc("user_script_calls_total", "Runs of scripts and functions, for the 100 users with the most time.", "user"),
 		userTime:      desc("user_script_seconds_total", "Run time of scripts and functions, for the 100 users with the most.", "user"),
+		threadBusy:    desc("thread_busy_seconds_total", "Time spent working. Thread 0 is the event loop, the others do I/O.", "thread"),
+		threadClients: desc("thread_clients", "Connections that a thread serves.", "thread"),
 		dbKeys:        desc("db_keys", "Keys per database.", "db"),
 		dbExpiring:    desc("db_keys_expiring", "Keys with a TTL per database.", "db"),
 		dbTTL:         desc("db_ttl_average_seconds", "Average TTL of keys that have one.", "db"),
@@ -134,6 +137,15 @@ func (c *collector) collectWaits(p page, script, name string, waits *delay.Stats
 	}
 }
 
+// cutUser splits a line of INFO that ends with a user's name, and returns that as a label.
+func cutUser(value string) (fields, user string) {
+	fields, user, _ = strings.Cut(value, ",name=")
+	if !utf8.ValidString(user) {
+		user = "hex " + hex.EncodeToString([]byte(user)) // no user's name has a space
+	}
+	return fields, user
+}
+
 // collectInfo shows the fields of INFO that are more than a number.
 func (c *collector) collectInfo(p page, in info) {
 	p.gauge(c.d.build, 1, in["evald_version"], in["redis_version"])
@@ -144,12 +156,17 @@ func (c *collector) collectInfo(p page, in info) {
 		case strings.HasPrefix(name, "errorstat_"):
 			codes[strings.TrimPrefix(name, "errorstat_")] = uint64(pairs(value)["count"])
 		case strings.HasPrefix(name, "script_user"):
-			numbers, user, _ := strings.Cut(value, ",name=")
-			if !utf8.ValidString(user) {
-				user = "hex " + hex.EncodeToString([]byte(user)) // no user's name has a space
-			}
+			numbers, user := cutUser(value)
 			p.counter(c.d.userCalls, uint64(pairs(numbers)["calls"]), user)
 			p.put(prometheus.NewConstMetric(c.d.userTime, prometheus.CounterValue, pairs(numbers)["usec"]/1e6, user))
+		case strings.HasPrefix(name, "user_share"):
+			fields, user := cutUser(value)
+			pool, numbers, _ := strings.Cut(strings.TrimPrefix(fields, "pool="), ",")
+			p.gauge(c.d.userShare, pairs(numbers)["held"], pool, user)
+		case strings.HasPrefix(name, "io_thread_"):
+			thread := strings.TrimPrefix(name, "io_thread_")
+			p.put(prometheus.NewConstMetric(c.d.threadBusy, prometheus.CounterValue, pairs(value)["busy_usec"]/1e6, thread))
+			p.gauge(c.d.threadClients, pairs(value)["clients"], thread)
 		case database.MatchString(name):
 			db := pairs(value)
 			p.gauge(c.d.dbKeys, db["keys"], name[2:])

@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server"
 )
 
@@ -106,6 +107,7 @@ func TestPage(t *testing.T) {
 		"\nevald_errors_total{code=\"other\"} 3\n", ",script_name=\"", "\nevald_script_errors_total{code=\"MINE\",script=\"",
 		"\nevald_script_wait_seconds_total{cause=\"loop\",script=\"", "\nevald_script_wait_max_seconds{cause=\"fsync\",script=\"",
 		"\nevald_script_long_waits_total{cause=\"gc\",script=\"",
+		"\nevald_thread_busy_seconds_total{thread=\"0\"} ", "\nevald_thread_clients{thread=\"0\"} ",
 		"\ngo_goroutines ", "\nprocess_open_fds ",
 	} {
 		if !strings.Contains(text, want) {
@@ -202,17 +204,13 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Error("a connection that was there before is closed")
 	}
 	first.Close()
-	for late := time.Now().Add(10 * time.Second); !answers(dial()); { // until the site has seen that the first one ended
-		if time.Now().After(late) {
-			t.Fatal("the place of a connection that ended is not free")
-		}
-	}
+	testwait.For(t, "the site to notice the end of the first connection", func() bool { return answers(dial()) })
 }
 
 // TestHealth stops the command loop, and then the server.
 func TestHealth(t *testing.T) {
 	site, s := newSite(t, nil)
-	soon, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	soon, cancel := context.WithTimeout(t.Context(), testwait.Workload(10*time.Millisecond))
 	defer cancel()
 	stopped, goOn := make(chan struct{}), make(chan struct{})
 	go s.Do(func() { close(stopped); <-goOn })

@@ -159,7 +159,7 @@ func (a *archiving) note(x *command.Ctx, e host.Event) {
 		c = a.running.client
 	}
 	if c != nil {
-		e.User, e.Client, e.Name = c.user.Name, c.addr, c.name
+		e.User, e.Client, e.Name = c.User.Name, c.Addr, c.Name
 	}
 	if e.Shard = host.Unsharded; a.ks.Ownership() != nil {
 		e.Shard = a.ks.Ownership().Shard

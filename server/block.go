@@ -231,13 +231,15 @@ func (t *waits) rerun(w *wait) {
 
 // rerunUnit runs the command as a unit. The wait ends unless the command must go on waiting.
 func (t *waits) rerunUnit(w *wait, x *command.Ctx, from int) {
-	defer t.contain(w.c, x, w.c.db, from, t.running.units)
-	t.running.replyAt = from
+	defer t.contain(w.c, x, w.c.DB, from, t.running.units)
+	t.running.replyAt, t.running.asOther = from, false
 	t.ks.Begin(true)
 	t.ks.RunOnce() // only the end of a script would wake it again
-	command.Call(x)
+	if w.c.mayResume(x) {
+		command.Call(x)
+	}
 	if t.ks.Watched {
-		t.callbacks.fire(w.c, x.Spec, w.c.db)
+		t.callbacks.fire(w.c, x.Spec, w.c.DB)
 	}
 	if !w.again {
 		t.unblock(w.c)
@@ -253,7 +255,7 @@ func (t *waits) unblock(c *conn) {
 
 // expire replies to the parked commands whose time is over.
 func (t *waits) expire() {
-	for t.timers.due(t.clock.Uptime) {
+	for !t.member.transferring() && t.timers.due(t.clock.Uptime) {
 		t.timeOut(t.timers[0].wait)
 	}
 }
@@ -276,14 +278,16 @@ func (t *waits) fail(w *wait, text string) {
 	u.Add(0)
 	u.Failed++
 	t.stats.CountError(text)
+	from := len(w.c.out.Buf)
 	w.c.out.Error(text)
+	w.c.markServerError(from)
 	t.clients.wrote(w.c)
 	t.unblock(w.c)
 }
 
 // nextDeadline returns the earliest deadline, 0 if there is none.
 func (t *waits) nextDeadline() int64 {
-	if len(t.timers) == 0 {
+	if len(t.timers) == 0 || t.member.transferring() {
 		return 0
 	}
 	return t.timers[0].at
@@ -306,6 +310,9 @@ func (t *waits) later(x *command.Ctx, start func(done func(reply []byte, err err
 				t.fail(w, errorText(err))
 			default:
 				c.out.Buf = append(c.out.Buf, reply...)
+				if w.spec.Placement != command.WithJob { // TRIGGER RUN replies the error of a job
+					c.markServerError(len(c.out.Buf) - len(reply))
+				}
 				t.clients.wrote(c)
 				t.unblock(c)
 			}

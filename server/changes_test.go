@@ -18,9 +18,9 @@ func TestChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Record(t, false, func(redis func() (net.Conn, error), _ bool) corpus.Target {
-		return counting{session(t, redis)}
+		return counting{remoteTarget(t, redis)}
 	})
-	f.Test(t, counting{session(t, pipes(startServer(t, nil)))}, false)
+	f.Test(t, counting{remoteTarget(t, pipes(startServer(t, nil)))}, false)
 }
 
 // counting is a target that replies by how many changes a command has made.

@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestGather: writes that come while a commit is under way share the next one. That does not wait for a slow network for ever.
@@ -38,7 +40,7 @@ func TestGather(t *testing.T) {
 		t.Errorf("%d more commits have begun while one was under way", n)
 	}
 	clock.Add(gatherTime.Microseconds())
-	<-c.proposed
+	testwait.For(t, "the next commit", func() bool { return committed() > before })
 	if n := committed() - before; n != 1 {
 		t.Errorf("3 writes have taken %d commits, want 1", n)
 	}

@@ -65,7 +65,7 @@ func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
 	if excess == 0 || c.flags&hungUp != 0 || x.Mode != command.FromClient && x.Spec != b.specs.exec || !b.specs.mayWriteNow(c, x) {
 		return false
 	}
-	size := c.tx.bytes
+	size := c.Tx.Bytes
 	for _, arg := range x.Args {
 		size += len(arg)
 	}
@@ -107,7 +107,7 @@ func (b *backpressure) release() {
 		switch {
 		case !c.delayed(): // gone, or resumed by the end of a pause
 			return true
-		case c.flowWait == untilOwnCommit && len(c.holds) == 0, c.flowWait == untilDrained && excess == 0:
+		case c.flowWait == untilOwnCommit && c.saw <= b.gate.durable, c.flowWait == untilDrained && excess == 0:
 			c.flowWait = notDelayed
 		case c.flowWait == untilDrained && excess <= maxExcess && b.gate.durable > b.turn:
 			c.flowWait, b.turn = admitted, b.commits.newest
@@ -126,15 +126,12 @@ func (c *conn) delayed() bool {
 
 // paceInput stops reading from a client that has enough commands waiting, and resumes later. The rest then waits in the client's socket.
 func (l *clients) paceInput(c *conn) {
-	full := c.in.Pending() >= readSize && (c.delayed() || c.flags&isResumed != 0 && (c.inputPaused || c.stream != nil))
+	full := c.in.Pending() >= readSize && (c.delayed() || c.flags&isResumed != 0 && (c.inputPaused || c.socket == nil))
 	if full == c.inputPaused {
 		return
 	}
-	if c.inputPaused = full; c.fd >= 0 {
-		l.watchSocket(c)
-	} else if c.stream != nil && !full {
-		c.stream.resumeReader()
-	}
+	c.inputPaused = full
+	c.watch()
 }
 
 // applyClusterTuning passes the parameters of Raft and the transport on.

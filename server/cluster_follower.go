@@ -10,7 +10,14 @@ package server
 //	   +<------ repair: read the uncommitted rows back ----+
 //	   +<------ reload: a new server loads the keyspace ---+  if a repair is not possible
 //
-// A leader's keyspace is ahead of the commit index. No client has seen that (gate.go), so nobody misses what is discarded.
+// A leader's keyspace is ahead of the commit index. No client has seen that (gate.go). What else remembers it ends with the leadership:
+//
+//   - a client that has written or read it, also without a reply or in a command that now blocks, is closed
+//   - libraries that keep state in Lua are loaded again
+//   - live queries, the stream to Redis replicas and slot moves end (setLeads, sharding.Shard.Resign)
+//   - users, parameters, scripts, indexes, call ids, jobs, WATCH and client tracking follow the repaired rows, as on any follower
+//
+// Statistics, the slow log and MONITOR still show the discarded commands.
 
 import (
 	"errors"
@@ -97,11 +104,13 @@ func (s *Server) stepDown() {
 		s.acknowledge()
 	}
 	for _, c := range slices.Clone(s.clients.all) {
-		s.releaseClient(c, clean)
+		s.releaseClient(c)
 	}
 	s.sendReplies()
+	s.scripts.ForgetState() // also after a clean step-down, which may have rolled back a preempted function
 	switch {
 	case clean:
+		s.commits.newest = s.gate.durable // the turns after it have no rows, and their reads will never be confirmed
 		s.setLeads(false)
 	case s.ending.leaving:
 		s.ending.stopped = true
@@ -113,13 +122,17 @@ func (s *Server) stepDown() {
 	}
 }
 
-// releaseClient lets a client of a leader that steps down continue elsewhere, or closes it. clean says that all writes are committed.
-func (s *Server) releaseClient(c *conn, clean bool) {
+// releaseClient lets a client of a leader that steps down continue elsewhere, or closes it.
+func (s *Server) releaseClient(c *conn) {
 	switch {
-	case len(c.holds) > 0, !clean && c.flags&replyOff != 0: // the outcome of its command is unknown
+	case c.saw > s.gate.durable: // the outcome of its command is unknown
 		s.clients.flush(c)
 		s.clients.close(c)
+	case c.awaitsEvents() && (s.member.modeOf(c) != modeCluster || c.socket == nil): // only the leader has them
+		c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
+		s.clients.wrote(c)
 	case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
+	case c.flags&fromNode != 0: // its session has not arrived yet
 	case c.origin.node != 0 && c.portable() && c.wait != nil:
 		s.peers.handBack(c, c.wait.args)
 	case c.origin.node != 0 && c.portable():

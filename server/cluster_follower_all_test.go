@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var followSeeds = flag.Int("follow-seeds", 10, "seeds of TestFollowCommands")
@@ -64,7 +66,7 @@ func TestFollowCommands(t *testing.T) {
 			t.Log(last)
 		}
 	}()
-	for seed := range *followSeeds {
+	for seed := range testseed.Range(*followSeeds) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 5))
 		c.elect(seed % 2)
 		w := c.dial(seed % 2)

@@ -5,15 +5,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // agree waits until all nodes have the same data, and checks each one's keyspace.
 func (c *fakeCluster) agree() {
 	c.t.Helper()
-	equal := false
-	for deadline := time.Now().Add(20 * time.Second); !equal && time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		digests := make([][32]byte, len(c.nodes))
-		equal = true
+		equal := true
 		for i := range c.nodes {
 			s, loaded := c.running(i), false
 			equal = s.Do(func() {
@@ -26,10 +27,11 @@ func (c *fakeCluster) agree() {
 				digests[i] = s.ks.Digest()
 			}) && loaded && equal && digests[i] == digests[0]
 		}
+		if equal {
+			return
+		}
 	}
-	if !equal {
-		c.t.Fatal("the nodes have different data")
-	}
+	c.t.Fatal("the nodes have different data")
 }
 
 // running returns the server of node i. It is another one after a reload.
@@ -116,13 +118,13 @@ func TestLoseLead(t *testing.T) {
 	c := newFakeCluster(t, 3, nil)
 	w, blocked, waits := c.dial(0), c.dial(0), c.dial(0)
 	w.until("OK", "SET k v")
-	waits.send("WAIT 9 300")
+	id := waits.do("CLIENT ID")
+	waits.send("WAIT 9 0")
 	blocked.send("BLPOP list 0")
 	w.until("1", "EVAL \"return redis.call('incr', 'n')\" 0")
 	before := c.running(0)
 	c.hold()
-	w.send("SET k late")
-	w.silent(c.dial(0))
+	c.waits(w, "SET k late")
 	before.Do(func() { // the loop learns of both at once
 		c.release()
 		c.elect(1)
@@ -136,6 +138,7 @@ func TestLoseLead(t *testing.T) {
 	if got := blocked.read(); got != `["list" "x"]` {
 		t.Errorf("the blocked client got %q", got)
 	}
+	next.until("1", "CLIENT UNBLOCK "+id)
 	if got := waits.read(); got != "2" {
 		t.Errorf("the client in WAIT got %q", got)
 	}
@@ -159,8 +162,7 @@ func TestReload(t *testing.T) {
 	w.expect("CONFIG SET maxmemory 1234mb slowlog-max-len 77", "OK")
 	before := c.running(0)
 	c.hold()
-	w.send("SET k lost")
-	w.silent(c.dial(0))
+	c.waits(w, "SET k lost")
 	c.elect(1)
 	w.ended()
 	c.release()
@@ -183,8 +185,7 @@ func TestEndBeforeReload(t *testing.T) {
 	w := c.dial(0)
 	w.until("OK", "SET k v")
 	c.hold()
-	w.send("SET k lost")
-	w.silent(c.dial(0))
+	c.waits(w, "SET k lost")
 	s, l := c.running(0), &c.nodes[0].log
 	l.mu.Lock()
 	l.heard = func(line string) {

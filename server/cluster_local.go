@@ -1,7 +1,8 @@
 package server
 
 // Commands that concern one node (command.NodeLocal) act on the node that the client has dialled, also after its connection has been
-// proxied. The leader, which parses that connection, sends such a command back to the follower and passes the reply on.
+// proxied. The leader, which parses that connection, sends such a command back to the follower and passes the reply on. What cannot be
+// sent back runs on the leader: a transaction, and MONITOR.
 //
 // The follower keeps a stand-in for each proxied client, for CLIENT LIST and CLIENT KILL. The client's state changes at the leader, so
 // these commands first refresh the stand-ins from there. The loop runs this file.
@@ -16,23 +17,37 @@ import (
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/transport"
 )
 
-const (
-	errMixedParameters command.Error = "ERR set per-node parameters and those that all nodes share in separate commands"
-	errProxiedMonitor  command.Error = "ERR this connection is proxied to the leader: send MONITOR on a new connection"
-)
-
-// proxied is the part of a stand-in that other connections lack.
+// proxied is the transport of a stand-in.
 type proxied struct {
+	transport.None
 	relay       *proxy.Relay[*conn]
 	line, flags string // of CLIENT LIST at the leader; "": not known
 }
 
+func (p *proxied) Unsent() int { return p.relay.Held() }
+func (p *proxied) Close(bool)  { p.relay.End() }
+
 // standIn returns a conn that only describes c. It is not in the registry of clients.
 func (c *conn) standIn() *conn {
-	return &conn{s: c.s, id: c.id, fd: -1, proxied: new(proxied), unix: c.unix, remote: c.remote, addr: c.addr, laddr: c.laddr, db: c.db,
-		user: c.user, name: c.name, libName: c.libName, libVer: c.libVer, created: c.created, active: c.active, last: c.last}
+	p := new(proxied)
+	return &conn{Session: c.Session, transport: p, proxied: p, s: c.s, id: c.id, unix: c.unix, remote: c.remote, laddr: c.laddr,
+		created: c.created, active: c.active, last: c.last}
+}
+
+// countStandIns makes what the relays hold count towards maxmemory-clients. The loop calls it ten times a second.
+func (m *member) countStandIns() {
+	l := m.clients
+	for _, c := range l.standIns {
+		l.uncount(c)
+	}
+	l.standIns = nil
+	for _, r := range m.relays.Holding(keepOutput) {
+		l.standIns = append(l.standIns, r.Client)
+		l.recount(r.Client)
+	}
 }
 
 // standIns returns those of the clients that other nodes serve, oldest first.
@@ -46,19 +61,23 @@ func (m *member) standIns() (list []*conn) {
 	return list
 }
 
-// listed returns, in a new slice, all clients of this node.
+// listed returns, in a new slice, all clients of this node. The links between nodes are none: CLIENT KILL would make them lose messages.
 func (cc *connectionCommands) listed() []*conn {
-	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.actsFor != 0 })
+	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.actsFor != 0 || c.flags&link != 0 })
 	return append(own, cc.member.standIns()...)
 }
 
 // routeNodeCommand deals with a NodeLocal command that must not run here and now, and reports whether it has.
 func (p *peers) routeNodeCommand(c *conn, x *command.Ctx) bool {
-	if c.origin.node != 0 && c.origin.node != p.member.view.Self && !c.origin.wantsLeader {
+	if c.origin.node != 0 && c.origin.node != p.member.view.Self && !c.WantsLeader {
 		return p.returnToOrigin(c, x)
 	}
 	if c.actsFor != 0 && !p.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
 		p.router.confirm(c, x.Args)
+		return true
+	}
+	if own, shared := p.router.splitParameters(x); own != nil && shared != nil && !p.member.leads {
+		p.setOnBoth(c, x, own, shared)
 		return true
 	}
 	lists := x.Spec == p.specs.clientList || x.Spec == p.specs.clientKill
@@ -70,32 +89,22 @@ func (p *peers) routeNodeCommand(c *conn, x *command.Ctx) bool {
 	return false
 }
 
-// returnToOrigin lets the follower of a proxied client run a command. It returns false if the command is for all nodes after all.
+// returnToOrigin lets the follower of a proxied client run a command. It returns false if the leader must run it after all.
 func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
-	var err error
-	switch own, shared := p.router.parameterScopes(x); {
-	case shared && !own:
+	switch own, shared := p.router.splitParameters(x); {
+	case shared != nil && own == nil, x.Mode != command.FromClient, x.Spec.FullName() == "monitor":
 		return false
-	case shared:
-		err = errMixedParameters
-	case x.Spec.FullName() == "monitor":
-		err = errProxiedMonitor
-	case x.Mode != command.FromClient:
-		err = command.Error("ERR " + strings.ToUpper(x.Spec.FullName()) + " concerns one node, and this transaction runs on the leader: " +
-			"send it outside MULTI, or connect to the leader")
 	case p.busy.depth > 0:
-		err = p.busy.refusal
-	case len(c.holds) > 0: // its earlier writes come first
+		x.Spec.Usage().Rejected++
+		p.reject(c, x.Spec, p.busy.refusal.Error())
+		return true
+	case c.saw > p.router.gate.durable: // its earlier writes come first
 		p.flow.delay(c, x.Args, untilOwnCommit)
 		return true
 	}
-	if err != nil {
-		x.Spec.Usage().Rejected++
-		p.reject(c, x.Spec, err.Error())
-		return true
-	}
+	complete := p.connections.includeOthers(c, x)
 	request := appendCall(nil, []byte("FOR"), decimal(c.origin.id))
-	request = appendCall(appendCall(request, introduction(c)...), x.Args...)
+	request = appendCall(appendCall(request, c.Introduce()...), x.Args...)
 	store, node := p.member.store, c.origin.node
 	p.replyLater(c, x, func() (answer []byte, err error) {
 		nc, err := store.Dial(node)
@@ -105,8 +114,9 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 		}
 		if err != nil { // the follower has gone, as after SHUTDOWN
 			p.inbox.post(func() { p.clients.close(c) })
+			return nil, err
 		}
-		return answer, err
+		return complete(answer), nil
 	})
 	return true
 }
@@ -162,19 +172,19 @@ func (p *peers) updateStandIns(described []reply.Value) {
 			name, value, _ := strings.Cut(field, "=")
 			switch n, _ := strconv.Atoi(value); {
 			case name == "name":
-				c.name = value
+				c.Name = value
 			case name == "lib-name":
-				c.libName = value
+				c.LibName = value
 			case name == "lib-ver":
-				c.libVer = value
+				c.LibVer = value
 			case name == "flags":
 				c.proxied.flags = value
 			case name == "user":
-				c.user = p.acl.users[value]
+				c.User = p.acl.users[value]
 			case name == "idle":
 				c.active = p.clock.Uptime - int64(n)*1000
 			case name == "db" && n >= 0 && n < p.ks.Databases():
-				c.db = p.ks.DB(n)
+				c.DB = p.ks.DB(n)
 			}
 		}
 	}
@@ -189,18 +199,45 @@ func (m *member) killStandIn(c, caller *conn) {
 	}
 }
 
-// parameterScopes reports whether a CONFIG SET names parameters that each node has for itself, and others. For another command both are
-// false.
-func (rt *router) parameterScopes(x *command.Ctx) (own, shared bool) {
-	if x.Spec.FullName() != "config|set" {
-		return false, false
+// setOnBoth runs a follower's CONFIG SET of both kinds of parameters. It checks all values, lets the leader set the shared ones, and then
+// sets this node's own.
+func (p *peers) setOnBoth(c *conn, x *command.Ctx, own, shared [][]byte) {
+	own = cloneArgs(own)
+	err := p.configs.check(x)
+	if err == nil {
+		err = p.askLeaderThen(x, shared, func(answer []byte) []byte {
+			if string(answer) != "+OK\r\n" {
+				return answer
+			}
+			p.inbox.post(func() { // before the wait ends, which runs the command
+				if c.wait != nil {
+					c.postpone(own)
+				}
+			})
+			return nil
+		})
 	}
-	for i := 2; i < len(x.Args); i += 2 {
-		if p := rt.config.Find(strings.ToLower(string(x.Args[i]))); p != nil && p.PerNode {
-			own = true
-		} else {
-			shared = true
+	if err != nil {
+		x.Spec.Usage().Rejected++
+		p.reject(c, x.Spec, err.Error())
+	}
+}
+
+// splitParameters divides a CONFIG SET into one of the parameters that each node has for itself, and one of the others. Each is nil if it
+// would be empty. For another command both are.
+func (rt *router) splitParameters(x *command.Ctx) (own, shared [][]byte) {
+	if x.Spec.FullName() != "config|set" {
+		return nil, nil
+	}
+	for pair := range slices.Chunk(x.Args[2:], 2) {
+		part := &shared
+		if p := rt.config.Find(strings.ToLower(string(pair[0]))); p != nil && p.PerNode {
+			part = &own
 		}
+		if *part == nil {
+			*part = slices.Clone(x.Args[:2])
+		}
+		*part = append(*part, pair...)
 	}
 	return own, shared
 }

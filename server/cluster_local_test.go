@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestNodeCommandsActOnTheDialledNode(t *testing.T) {
@@ -19,18 +20,13 @@ func TestNodeCommandsActOnTheDialledNode(t *testing.T) {
 	c.dial(0).until("OK", "SET k v")
 	c.script(`
 		1: GET k => "v"
+		0: CONFIG SET maxclients 200 => OK
 		1: CONFIG SET maxclients 100 => OK
 		1: CONFIG GET maxclients => ["maxclients" "100"]
-		0: CONFIG GET maxclients => ["maxclients" "10000"]
+		0: CONFIG GET maxclients => ["maxclients" "200"]
 		1: CONFIG SET slowlog-max-len 77 => OK
 		1: CONFIG GET slowlog-max-len => ["slowlog-max-len" "77"]
 		0: CONFIG GET slowlog-max-len => ["slowlog-max-len" "77"]
-		1: CONFIG SET slowlog-max-len 7 maxclients 7 => -` + string(errMixedParameters) + `
-		1a: CONFIG SET slowlog-max-len 7 maxclients 7 => -` + string(errMixedParameters) + `
-		1: MONITOR => -` + string(errProxiedMonitor) + `
-		1: MULTI => OK
-		1: CONFIG SET maxclients 5 => -ERR CONFIG|SET concerns one node, and this transaction runs on the leader: send it outside MULTI, or connect to the leader
-		1: EXEC => -EXECABORT Transaction discarded because of previous errors.
 	`)
 	w := c.dial(1)
 	for _, line := range []string{"SET k w", "ROLE", "GET k", "SHUTDOWN"} {
@@ -45,6 +41,78 @@ func TestNodeCommandsActOnTheDialledNode(t *testing.T) {
 	c.nodes[1].ended <- <-c.nodes[1].ended
 	if got := c.dial(0).do("GET k"); got != `"w"` {
 		t.Errorf("the leader replies %s", got)
+	}
+}
+
+func TestTransactionsAndMonitorRunOnTheLeader(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	c.dial(0).until("OK", "SET k v")
+	w := c.dial(1)
+	w.queue("INFO replication", "DBSIZE", "CLIENT LIST", "SLOWLOG LEN", "CONFIG GET port")
+	if got := w.do("EXEC"); !strings.Contains(got, "role:master") || !strings.Contains(got, `" 1 "id=`) {
+		t.Errorf("EXEC = %s, want the leader's replies", got)
+	}
+	w.expect("MONITOR", "OK")
+	c.dial(0).expect("GET k", `"v"`)
+	if got := w.read(); !strings.HasSuffix(got, `"GET" "k"`) {
+		t.Errorf("the monitor gets %s, want the leader's GET", got)
+	}
+}
+
+func TestFollowerSetsBothKindsOfParameters(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	leader, proxied, direct, aware := c.dial(0), c.dial(1), c.dial(1), c.dial(1)
+	leader.until("OK", "CONFIG SET maxclients 200")
+	proxied.expect("DBSIZE", "0")
+	aware.expect("READONLY", "OK")
+	for i, w := range []*wire{proxied, direct, aware} {
+		w.pipeline(fmt.Sprintf("CONFIG SET slowlog-max-len %d maxclients 10%d; PING", i, i))
+		w.reads("OK", "PONG")
+		for _, bad := range []string{"slowlog-max-len x maxclients 50", "slowlog-max-len 50 maxclients x", "maxclients 50 none 1"} {
+			if got := w.do("CONFIG SET " + bad); !strings.HasPrefix(got, "-ERR ") {
+				t.Errorf("CONFIG SET %s = %s, want an error", bad, got)
+			}
+		}
+		w.expect("CONFIG GET maxclients", fmt.Sprintf(`["maxclients" "10%d"]`, i))
+		leader.expect("CONFIG GET maxclients", `["maxclients" "200"]`)
+		for _, w := range []*wire{w, leader} {
+			w.expect("CONFIG GET slowlog-max-len", fmt.Sprintf(`["slowlog-max-len" "%d"]`, i))
+		}
+	}
+}
+
+// BullMQ counts its workers by their names in CLIENT LIST.
+func TestProxiedClientListsTheClientsOfAllNodes(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	c.dial(0).until("OK", "SET k v")
+	var workers []*wire
+	for i := range 3 {
+		workers = append(workers, c.dial(i))
+		workers[i].pipeline(fmt.Sprintf("CLIENT SETNAME worker%d; DBSIZE", i))
+		workers[i].reads("OK", "1")
+	}
+	c.dial(1).expect("CLIENT SETNAME unproxied", "OK")
+	w := c.dial(1)
+	w.expect("DBSIZE", "1")
+	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
+		w.do(hello)
+		list := w.do("CLIENT LIST")
+		for _, name := range []string{"worker0", "worker1", "worker2", "unproxied"} {
+			if n := strings.Count(list, " name="+name+" "); n != 1 || strings.HasPrefix(list, "=") != (hello == "HELLO 3") {
+				t.Errorf("%s is listed %d times after %s, want once: %s", name, n, hello, list)
+			}
+		}
+	}
+	if got := w.do("CLIENT LIST NAME worker2"); strings.Count(got, " name=") != 1 || !strings.Contains(got, "worker2") {
+		t.Errorf("CLIENT LIST NAME worker2 = %s", got)
+	}
+	w.expect("CLIENT KILL NAME worker0", "0") // only an ID or an address reaches another node's client
+	w.expect("CLIENT KILL ID "+workers[1].do("CLIENT ID")+" "+workers[2].do("CLIENT ID"), "2")
+	w.expect("CLIENT KILL "+workers[0].conn.LocalAddr().String(), "OK")
+	for _, worker := range workers {
+		if got, err := worker.next(); err == nil {
+			t.Errorf("a killed client gets %s", got)
+		}
 	}
 }
 
@@ -185,7 +253,7 @@ func TestBackpressure(t *testing.T) {
 		excess.Store(maxExcess + 1)
 		bulk, value := c.dial(node), strings.Repeat("x", 100_000)
 		command := respclient.AppendCommand(nil, "APPEND", "bulk"+strconv.Itoa(node), value)
-		_ = bulk.conn.SetWriteDeadline(time.Now().Add(time.Second))
+		_ = bulk.conn.SetWriteDeadline(time.Now().Add(testwait.Workload(time.Second)))
 		sent, cut := 0, 0
 		for err := error(nil); err == nil && sent < 1000; sent++ {
 			cut, err = bulk.conn.Write(command)

@@ -29,6 +29,8 @@ type member struct {
 	memoryWarning clock.Limiter
 
 	lastLeader uint64           // the newest that was known
+	leaderSeen int64            // uptime at which that became known
+	hasLed     bool             // leads, as of the last time that dismissClients has acted
 	handover   *handover        // nil: none is under way
 	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in
 	handBacks  sync.WaitGroup   // of clients on their way back to a follower
@@ -44,6 +46,7 @@ func (s *Server) joinCluster() {
 	}
 	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
 	s.member.relays.Dial = func(node uint64) (net.Conn, error) { return s.peers.dialNode(store, node) }
+	s.member.relays.CatchUp = store.ReadIndex
 	s.flow.store, _ = store.(linkedStore)
 	_ = s.flow.applyClusterTuning() // applyAll reports a bad value
 	// A proxied client keeps its ID at the leader, so each node has its own range. IDs stay below 2^53, for JavaScript and Lua.
@@ -89,8 +92,9 @@ func (s *Server) viewChanged() {
 	m.redirectRelays(m.view.Node(m.lastLeader))
 	if leader != 0 && leader != m.lastLeader {
 		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
-		m.lastLeader = leader
+		m.lastLeader, m.leaderSeen = leader, s.clock.Uptime
 	}
+	m.dismissClients()
 	if m.leads || leader != 0 && leader != m.view.Self && !m.view.Syncing {
 		s.router.unpark()
 	}
@@ -112,7 +116,7 @@ func (s *Server) raiseFormat() {
 // portFor returns the port of a node for clients like c. The nodes are known by their plain ports, if they have any. The port
 // for TLS is as far from it on every node as on this one.
 func (m *member) portFor(c *conn, n *cluster.Node) int {
-	if c.flags&overTLS == 0 {
+	if !c.TLS {
 		return n.Port
 	}
 	return m.tlsPort(n)

@@ -8,8 +8,7 @@ func TestLeaderWrites(t *testing.T) {
 	w := c.dial(0)
 	w.until("OK", "SET k v")
 	c.hold()
-	w.send("SET k w")
-	w.silent(c.dial(0))
+	c.waits(w, "SET k w")
 	c.release()
 	if got := w.read(); got != "OK" {
 		t.Fatal(got)

@@ -5,26 +5,22 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"net"
-	"os"
 	"strconv"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/rest"
 )
 
 // origin says, at the leader, where a proxied client is connected.
-type origin struct {
-	node, id    uint64
-	wantsLeader bool // see clientCapa
-}
+type origin struct{ node, id uint64 }
 
 // peers is this node's side of the connections between the servers of a cluster: proxied clients, commands that one node passes to
 // another, and links for messages.
@@ -36,6 +32,8 @@ type peers struct {
 	acl         *accounts
 	busy        *busy
 	clients     *clients
+	configs     *configCommands
+	connections *connectionCommands
 	flow        *backpressure
 	hub         *hub
 	inbox       *inbox
@@ -55,27 +53,26 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 	switch {
 	case p.member.leader() == nil || p.member.view.Leader == p.member.view.Self:
 		return errPark
-	case c.internal != nil, c.stream != nil && c.flags&relayed == 0:
+	case c.socket != nil && (c.s.ending.stopped || c.s.ending.leaving && p.member.handover != nil): // the process would end before the reply
+		return errPark
+	case c.socket == nil && c.flags&relayed == 0:
 		return p.router.moved(c, 0) // there is no socket to hand over
 	case c.origin.node != 0 && c.portable():
 		p.handBack(c, args)
 		return nil
-	case c.stream != nil || !c.portable():
+	case c.socket == nil || !c.portable():
 		p.clients.close(c) // what it has begun here cannot continue elsewhere
 		return nil
 	}
-	socket, err := takeSocket(c.fd)
+	socket, client, err := c.socket.Release()
 	if err != nil {
 		p.log.Warn("proxy a client to the leader", "error", err)
 		p.clients.close(c)
 		return nil
 	}
-	h := proxy.Handover{Socket: socket, Conn: socket, Output: bytes.Clone(c.out.Buf[c.sent:]), Input: c.remainingInput(args)}
+	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Buf[c.sent:]), Input: c.remainingInput(args)}
 	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(p.member.view.Self), decimal(c.id), []byte(c.laddr),
 		decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
-	if c.secure != nil {
-		h.Conn, c.secure = c.secure.release(socket), nil
-	}
 	standIn := c.standIn()
 	standIn.proxied.relay = p.member.relays.Start(standIn, h)
 	p.clients.close(c)
@@ -86,40 +83,61 @@ func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
 
 // remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
 func (c *conn) remainingInput(args [][]byte) []byte {
-	input := appendCall(nil, introduction(c)...)
+	input := appendCall(nil, c.Introduce()...)
 	if args != nil {
 		input = appendCall(input, args...)
 	}
 	return append(input, c.in.Rest()...)
 }
 
-// takeSocket returns a connection of its own for the socket fd.
-func takeSocket(fd int) (net.Conn, error) {
-	own, err := unix.Dup(fd)
-	if err != nil {
-		return nil, err
-	}
-	f := os.NewFile(uintptr(own), "client")
-	defer f.Close()
-	return net.FileConn(f)
-}
-
 // portable reports whether the connection can continue at another node: nothing that it has begun is left here, and
 // nothing is held back.
 func (c *conn) portable() bool {
-	const begun = inMulti | dirtyCAS | dirtyExec | monitoring | replyOff | replySkip | replySkipNext | wantWrite | closeAfter
-	return c.secure.unsent() == 0 && c.flags&begun == 0 && c.subs.count() == 0 && c.authed && !c.isReplica() &&
-		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0 && c.triggers == 0 && !c.origin.wantsLeader
+	return c.Portable() && !c.s.scripts.Debugging(c.id) && !c.isReplica() && c.flags&(hungUp|closeAfter) == 0 && len(c.holds) == 0
 }
 
 // handBack returns a portable client to its relay. args is as for remainingInput.
 func (p *peers) handBack(c *conn, args [][]byte) {
-	c.stream.write(c.out.Buf[c.sent:])
-	c.sent = len(c.out.Buf)
 	p.member.handBacks.Add(1)
-	c.stream.handBack(c.remainingInput(args), c.received, p.member.handBacks.Done)
+	c.stream().HandBack(c.out.Buf[c.sent:], c.remainingInput(args), p.member.handBacks.Done)
+	c.sent = len(c.out.Buf)
 	c.flags |= closeAfter
 	p.clients.close(c)
+}
+
+// changesSettings notes that the running command changes a user or a parameter. A follower authenticates its clients itself, so it must
+// have the change before a client that it proxies gets the reply. Otherwise that client's next connection could miss it.
+func (m *member) changesSettings() {
+	if c := m.clients.running.client; c != nil && c.origin.node != 0 {
+		c.settings = m.ks.Turn()
+	}
+}
+
+// awaitOrigin makes the replies that the gate is about to release wait until the client's own node has applied their commits.
+func (c *conn) awaitOrigin(durable uint64) {
+	c.stream().Barrier()
+	if c.settings <= durable {
+		c.settings = 0
+	}
+}
+
+// settingsBarrier does the same for HTTP requests. Their connections to the leader have no records that could carry a barrier, so the
+// follower goes by the names of the commands. No script can call these.
+func (s *Server) settingsBarrier() (b rest.Barrier) {
+	for _, declared := range []string{"acl", "config"} {
+		if name := s.renames.current(declared); name != "" {
+			b.Commands = append(b.Commands, []byte(name))
+		}
+	}
+	b.CatchUp = func(ctx context.Context) {
+		if store := s.member.store; store != nil { // the loop has redirected the request, so it has opened the store
+			ctx, done := context.WithCancel(ctx)
+			defer done()
+			store.ReadIndex(func(bool) { done() })
+			<-ctx.Done()
+		}
+	}
+	return b
 }
 
 // awaitHandBacks keeps a leader that shuts down from ending its connections before the followers have their clients back.
@@ -169,7 +187,5 @@ func (p *peers) dialNode(store ClusterStore, node uint64) (net.Conn, error) {
 	if node != store.View().Self {
 		return store.Dial(node)
 	}
-	near, far := net.Pipe()
-	go p.acceptNode(far)
-	return near, nil
+	return p.dialSelf(), nil
 }

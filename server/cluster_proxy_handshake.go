@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // Servers of a cluster speak to each other on connections that the store has authenticated (ClusterStore.Dial). The first
@@ -30,19 +31,6 @@ import (
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
-// introduction returns the command that introduces a client to another node.
-func introduction(c *conn) [][]byte {
-	var list [][]byte
-	for _, word := range []string{"CLIENT", c.user.Name, strconv.Itoa(c.db.Index()), strconv.Itoa(c.out.Proto()),
-		c.name, c.libName, c.libVer, c.addr} {
-		list = append(list, []byte(word))
-	}
-	if c.flags&overTLS != 0 {
-		list = append(list, []byte("TLS"))
-	}
-	return list
-}
-
 // acceptNode serves a connection that the server of another node has dialled.
 func (p *peers) acceptNode(nc net.Conn) {
 	shared := sharesSocket(nc)
@@ -54,7 +42,7 @@ func (p *peers) acceptNode(nc net.Conn) {
 	_, isRelay := accepted.(*proxy.Conn)
 	p.serveStream(accepted, func(c *conn) bool {
 		if c.shared = shared || isRelay; !c.shared && p.isFull() {
-			c.closeSocket()
+			c.transport.Close(true)
 			return false
 		}
 		c.flags |= fromNode
@@ -75,9 +63,8 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 		n, _ := strconv.ParseUint(string(args[i]), 10, 64)
 		return n
 	}
-	_, isRelay := c.stream.net.(*proxy.Conn)
 	switch kind := string(args[0]); {
-	case isRelay && len(args) == 5 && kind == "PROXY":
+	case c.stream().Relayed() && len(args) == 5 && kind == "PROXY":
 		c.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
 		p.clients.renumber(c, c.origin.id)
@@ -98,11 +85,11 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 		})
 	case c.flags&link == 0 && len(args) == 2 && kind == "MESSAGES":
 		c.flags |= link
-		c.name = string(args[1])
+		c.Name = string(args[1])
 		if c.forwarded {
 			p.clients.replaceLink(c)
 		}
-	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && p.introduce(c, args):
+	case c.flags&link == 0 && kind == session.Introduction && p.introduce(c, args):
 		c.flags = c.flags&^fromNode | relayed
 		if c.actsFor != 0 {
 			p.member.actFor(c)
@@ -117,22 +104,16 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 // c.remote stays the address of the other node, unless the client came from a third machine: a client on the other node's
 // machine must not pass for one on this machine.
 func (p *peers) introduce(c *conn, args [][]byte) bool {
-	u, proto := p.acl.users[string(args[1])], string(args[3])
-	db, err := strconv.Atoi(string(args[2]))
-	if u == nil || err != nil || db < 0 || db >= p.ks.Databases() {
+	if !c.Restore(args, p.acl.users, p.ks) {
 		return false
 	}
-	c.setUser(u, true)
-	if len(args) == 9 {
-		c.flags |= overTLS
-	}
-	c.db, c.out.RESP3 = p.ks.DB(db), proto == "3"
-	if version, ok := strings.CutPrefix(proto, partProtocol); ok {
+	if version, ok := strings.CutPrefix(string(args[3]), partProtocol); ok {
 		c.merging.proto, _ = strconv.Atoi(version)
-		c.out.RESP3 = true
+		c.RESP3 = true
 	}
-	c.name, c.libName, c.libVer, c.addr = string(args[4]), string(args[5]), string(args[6]), string(args[7])
-	if host, _, err := net.SplitHostPort(c.addr); err == nil {
+	c.sessionChanged()
+	c.KnowsCluster = c.KnowsCluster && p.member.redirects(c)
+	if host, _, err := net.SplitHostPort(c.Addr); err == nil {
 		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {
 			c.remote = ip
 		}
@@ -145,11 +126,16 @@ func (m *member) askTimeout() time.Duration { return 2 * transferTimeouts * m.el
 
 // askLeader lets the leader run a command for the client, and replies what the leader replies.
 func (p *peers) askLeader(x *command.Ctx, args [][]byte) error {
+	return p.askLeaderThen(x, args, func(answer []byte) []byte { return answer })
+}
+
+// askLeaderThen is askLeader with a function, on any goroutine, that turns the leader's answer into the reply.
+func (p *peers) askLeaderThen(x *command.Ctx, args [][]byte, then func(answer []byte) []byte) error {
 	if p.member.leader() == nil {
 		return errClusterDown
 	}
 	leader, store, timeout := p.member.view.Leader, p.member.store, p.member.askTimeout()
-	question := appendCall(appendCall(nil, introduction(x.Client.(*conn))...), args...)
+	question := appendCall(appendCall(nil, x.Client.(*conn).Introduce()...), args...)
 	return p.waits.later(x, func(done func([]byte, error)) {
 		go func() {
 			reply, err := p.ask(store, leader, question, timeout)
@@ -157,7 +143,7 @@ func (p *peers) askLeader(x *command.Ctx, args [][]byte) error {
 				done(nil, fmt.Errorf("the leader gave no answer: %w", err))
 				return
 			}
-			store.ReadIndex(func(bool) { done(reply, nil) }) // this node has the change, too, when the client hears of it
+			store.ReadIndex(func(bool) { done(then(reply), nil) }) // this node has the change, too, when the client hears of it
 		}()
 	})
 }
@@ -182,9 +168,14 @@ func (h *hub) forward(kind string, channel, payload []byte) {
 	if h.otherShards != nil && kind == "PUBLISH" {
 		h.pushes.send(h.otherShards(), kind, "", &m)
 	}
+	h.forwardToGroup(kind, &m)
+}
+
+// forwardToGroup is forward for the other nodes of this Raft group.
+func (h *hub) forwardToGroup(kind string, m *message) {
 	for _, c := range h.member.links {
 		if c != nil {
-			h.pushes.send(c, kind, "", &m)
+			h.pushes.send(c, kind, "", m)
 		}
 	}
 }
@@ -228,7 +219,7 @@ func (p *peers) dialLink(store ClusterStore, n cluster.Node) {
 	p.serveStream(nc, func(c *conn) bool {
 		c.flags, c.shared = c.flags|link|fromNode, sharesSocket(nc)
 		p.clients.add(c)
-		c.name = n.Name()
+		c.Name = n.Name()
 		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(p.member.name()))
 		p.clients.wrote(c)
 		p.member.links[n.ID] = c

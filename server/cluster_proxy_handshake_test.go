@@ -62,9 +62,10 @@ func TestFollowerAsksLeader(t *testing.T) {
 		1: CONFIG SET slowlog-max-len 77 => OK
 		0: CONFIG GET slowlog-max-len => ["slowlog-max-len" "77"]
 		1: CONFIG SET slowlog-max-len x => -ERR CONFIG SET failed (possibly related to argument 'slowlog-max-len') - argument couldn't be parsed into an integer
+		0: CONFIG SET maxclients 200 => OK
 		1: CONFIG SET maxclients 100 => OK
 		1: CONFIG GET maxclients => ["maxclients" "100"]
-		0: CONFIG GET maxclients => ["maxclients" "10000"]
+		0: CONFIG GET maxclients => ["maxclients" "200"]
 		1: ACL SETUSER bob on nopass => OK
 		0: ACL USERS => ["ann" "bob" "default"]
 		1: SCRIPT LOAD "return 1" => "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"

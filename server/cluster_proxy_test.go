@@ -119,13 +119,10 @@ func TestRelayToItself(t *testing.T) {
 func TestRelayTLS(t *testing.T) {
 	a := certtest.New(t)
 	c := newFakeCluster(t, 2, func(o *Options) { maps.Copy(o.Config, a.Parameters()) })
-	distance := 0
-	for opened := 0; opened < len(c.nodes); { // the port for TLS must be as far from the other on every node
-		distance++
-		for opened = 0; opened < len(c.nodes); opened++ {
-			if c.dial(opened).do(fmt.Sprintf("CONFIG SET tls-port %d", c.nodes[opened].port+distance)) != "OK" {
-				break
-			}
+	const distance = 1 // the port for TLS must be as far from the other on every node
+	for i, n := range c.nodes {
+		if got := c.dial(i).do(fmt.Sprintf("CONFIG SET tls-port %d", n.port+distance)); got != "OK" {
+			t.Fatalf("CONFIG SET tls-port on node %d = %s, want OK", i, got)
 		}
 	}
 	follower := fmt.Sprintf("127.0.0.1:%d", c.nodes[1].port+distance)

@@ -29,6 +29,9 @@ func (rt *router) confirmReads() bool {
 			rt.gate.hold(c, from, rt.ks.Turn())
 			held = true
 		}
+		if !c.executing() { // else each release of an earlier reply would hold the later ones again, for ever
+			c.settled = len(c.out.Buf)
+		}
 	}
 	return held
 }
@@ -36,7 +39,7 @@ func (rt *router) confirmReads() bool {
 // readConfirmed returns errConfirm if a follower must ask the leader before it runs the command.
 func (rt *router) readConfirmed(c *conn, x *command.Ctx) error {
 	reads := x.Spec.Flags&command.ReadOnly != 0 || x.Spec.Group == command.GroupScripting || x.Spec == rt.specs.exec
-	if rt.config.ClusterReads != "quorum" || !reads || c.flags&inMulti != 0 && x.Spec != rt.specs.exec {
+	if rt.config.ClusterReads != "quorum" || !reads || c.Tx.Open && x.Spec != rt.specs.exec {
 		return nil
 	}
 	return c.confirmation()
@@ -76,9 +79,8 @@ func (rt *router) askIndex() {
 				case ok || c.actsFor != 0: // a node that lags must still answer about itself
 					c.confirmed = received[i]
 				default:
-					c.paused, c.flags = nil, c.flags&^isPaused
-					rt.reject(c, nil, errClusterDown.Error())
-					rt.clients.wrote(c)
+					c.gaveUp = received[i]
+					c.refusePostponed(errClusterDown.Error())
 				}
 				rt.clients.resumeLater(c)
 			}

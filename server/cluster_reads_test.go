@@ -33,6 +33,21 @@ func TestReadsNeedLease(t *testing.T) {
 	}
 }
 
+// A reply needs one confirmation. The release of the reply before it must not make it wait for another.
+func TestPipelinedRepliesAreConfirmedOnce(t *testing.T) {
+	c := newFakeCluster(t, 3, func(o *Options) { o.Config["cluster-reads"] = "quorum" })
+	w := c.dial(0)
+	w.until("OK", "SET n 0")
+	c.hold()
+	turns := []uint64{c.waits(w, "INCR n"), c.waits(w, "INCR n")}
+	for i, want := range []string{"1", "2"} {
+		c.commitThrough(turns[i])
+		if got := w.read(); got != want {
+			t.Fatalf("reply = %s, want %s", got, want)
+		}
+	}
+}
+
 // TestFollowerReads: after READONLY a follower answers by itself, unless it has not heard the leader for too long.
 func TestFollowerReads(t *testing.T) {
 	c := newFakeCluster(t, 2, nil)

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/route"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // Which node of a cluster runs a command. Only the leader writes. What a client sees elsewhere depends on the client:
@@ -21,7 +22,7 @@ import (
 // CLUSTER SHARDS. Libraries ask for the map on a connection of its own, so most of their other connections prove nothing and
 // are relayed. That costs them one hop until they ask for the map again, which most do every few seconds. The library's
 // name and the client's address tell no more: a program that does not follow MOVED may run beside one that does, with the
-// same library, and would get errors. The parameter cluster-redirect decides for all.
+// same library, and would get errors. cluster-redirect or cluster-client-mode (cluster_mode.go) decides for all.
 
 const (
 	errCrossSlot, errClusterDown = route.ErrCrossSlot, route.ErrClusterDown
@@ -44,7 +45,6 @@ type router struct {
 	ks      *engine.Keyspace
 	gate    *gate
 	inbox   *inbox
-	reject  func(c *conn, spec *command.Spec, text string)
 
 	parked []*conn          // with a command that waits for another view
 	asking []*conn          // with a command that waits for a ReadIndex, see cluster_reads.go
@@ -54,24 +54,8 @@ type router struct {
 // provesCluster notes that the connection has sent what only a client that knows clusters sends.
 func (m *member) provesCluster(c *conn) {
 	if m.config.ClusterRedirect == "auto" {
-		c.flags |= knowsCluster
+		c.KnowsCluster = true
 	}
-}
-
-// applyRedirect puts cluster-redirect into effect for the clients that are connected.
-func (rt *router) applyRedirect() error {
-	for _, c := range rt.clients.all {
-		c.flags = c.flags&^knowsCluster | rt.defaultFlags()
-	}
-	return nil
-}
-
-// defaultFlags returns knowsCluster if every client counts as one that does.
-func (rt *router) defaultFlags() connFlags {
-	if rt.config.ClusterRedirect == "always" {
-		return knowsCluster
-	}
-	return 0
 }
 
 // noSlot is the slot of a command without keys.
@@ -84,15 +68,20 @@ func (rt *router) redirect(x *command.Ctx) error {
 	switch {
 	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
 		return errPark // the group's time may be behind this machine's
-	case !ok || c.flags&runsLive != 0 || c.flags&knowsCluster == 0 && (rt.member.leads || x.Script != nil):
+	case !ok || c.flags&runsLive != 0 || !c.KnowsCluster && rt.member.leads:
+		return nil
+	case rt.member.modeOf(c) == modeSentinel && !rt.member.leads:
+		return rt.asReplica(c, x)
+	case !c.KnowsCluster && x.Script != nil:
 		return nil
 	case x.Script != nil:
 		return rt.redirectCall(c, x)
-	case !rt.member.leads && rt.mixesParameters(x):
-		return errMixedParameters
-	case c.flags&knowsCluster == 0:
-		if rt.answersHere(x) {
+	case !c.KnowsCluster:
+		if rt.answersHere(x) || x.Spec == rt.specs.discard && c.Tx.Open || x.Spec == rt.specs.unwatch && !c.Tx.Open {
 			return nil
+		}
+		if c.Tx.Doomed() { // no leader could run it, and the connection can move only after its EXEC
+			return errClusterDown
 		}
 		return rt.member.whenSynced(errRelay)
 	}
@@ -101,7 +90,7 @@ func (rt *router) redirect(x *command.Ctx) error {
 	}
 	slot, flags := rt.slotOf(x.Spec, x.Args), x.Spec.CallFlags(x.Args)
 	if x.Spec == rt.specs.exec {
-		slot, flags = rt.slotOfAll(c.tx.queued), c.tx.flags
+		slot, flags = rt.slotOfAll(c.Tx.Queued), c.Tx.Flags
 	}
 	if slot == crossSlot {
 		return errCrossSlot
@@ -110,14 +99,14 @@ func (rt *router) redirect(x *command.Ctx) error {
 	switch {
 	case rt.member.leads:
 		return nil
-	case slot == noSlot && c.flags&readsReplica != 0 && flags&command.ReadOnly != 0 && !rt.member.fresh(rt.config.ReplicaMaxLag):
+	case slot == noSlot && c.ReadOnly && flags&command.ReadOnly != 0 && !rt.member.fresh(rt.config.ReplicaMaxLag):
 		return rt.moved(c, 0) // SCAN, KEYS and the like
 	case rt.live.subscribes(x) && !rt.member.fresh(rt.config.ReplicaMaxLag):
 		return rt.moved(c, max(slot, 0))
 	case rt.live.subscribes(x): // its first value must be current
 		return c.confirmation()
 	case slot == noSlot || x.Spec.Flags&command.PubSub != 0: // every node has the messages of every channel
-	case c.flags&readsReplica == 0 || flags&command.Write != 0 || !rt.member.fresh(rt.config.ReplicaMaxLag):
+	case !c.ReadOnly || flags&command.Write != 0 || !rt.member.fresh(rt.config.ReplicaMaxLag):
 		return rt.moved(c, slot)
 	}
 	return rt.readConfirmed(c, x)
@@ -138,7 +127,7 @@ func (rt *router) redirectCall(c *conn, x *command.Ctx) error {
 	switch {
 	case slot == noSlot:
 		return nil
-	case slot == crossSlot, !rt.member.leads && c.flags&readsReplica == 0:
+	case slot == crossSlot, !rt.member.leads && !c.ReadOnly:
 		return errNotLocal
 	case c.slot == noSlot && !rt.member.leads && !rt.member.fresh(rt.config.ReplicaMaxLag): // the script declared no keys
 		return errNotLocal
@@ -179,10 +168,10 @@ func (rt *router) slotOf(spec *command.Spec, args [][]byte) int {
 }
 
 // slotOfAll returns the slot of all keys of a transaction.
-func (rt *router) slotOfAll(list []queued) int {
+func (rt *router) slotOfAll(list []session.Command) int {
 	slot := noSlot
 	for _, q := range list {
-		k := rt.slotOf(q.spec, q.args)
+		k := rt.slotOf(q.Spec, q.Args)
 		if k == crossSlot || k != noSlot && slot != noSlot && k != slot {
 			return crossSlot
 		}
@@ -197,6 +186,8 @@ func (rt *router) slotOfAll(list []queued) int {
 func (rt *router) moved(c *conn, slot int) error {
 	m := rt.member
 	switch leader := m.view.Node(m.view.Leader); {
+	case leader == nil && (m.alive() >= m.quorum() || m.mayMislead(c)):
+		return errPark // an election or a leadership transfer is in progress, or this node has just started
 	case leader == nil:
 		return errClusterDown
 	case leader.ID == m.view.Self:
@@ -219,16 +210,11 @@ func (rt *router) answersHere(x *command.Ctx) bool {
 	return true
 }
 
-// setsThisNode reports whether the command is a CONFIG SET of parameters that each node has for itself.
+// setsThisNode reports whether the command is a CONFIG SET of parameters that each node has for itself. Outside a transaction it may name
+// shared ones too: see setOnBoth.
 func (rt *router) setsThisNode(x *command.Ctx) bool {
-	own, shared := rt.parameterScopes(x)
-	return own && !shared
-}
-
-// mixesParameters reports whether the command is a CONFIG SET that no single node could run.
-func (rt *router) mixesParameters(x *command.Ctx) bool {
-	own, shared := rt.parameterScopes(x)
-	return own && shared
+	own, shared := rt.splitParameters(x)
+	return own != nil && (shared == nil || x.Mode == command.FromClient)
 }
 
 // isRedirection reports whether an error reply tells where to run the command. Clients look at its first word.
@@ -239,7 +225,7 @@ func isRedirection(text string) bool {
 // park keeps a command until there is a leader that can run it.
 func (rt *router) park(c *conn, args [][]byte) {
 	c.postpone(args)
-	c.active = rt.clock.Uptime
+	c.active, c.parkedAt = rt.clock.Uptime, rt.clock.Uptime
 	rt.parked = append(rt.parked, c)
 }
 
@@ -260,13 +246,14 @@ func (rt *router) endParking() {
 	for _, c := range rt.parked {
 		switch {
 		case c.flags&isPaused == 0: // gone
-		case rt.clock.Uptime-c.active < rt.member.parkLimit():
+		case rt.clock.Uptime-c.parkedAt < rt.member.parkLimit():
 			kept = append(kept, c)
 		default:
-			c.paused, c.flags = nil, c.flags&^isPaused
-			rt.reject(c, c.last, errClusterDown.Error())
-			rt.clients.wrote(c)
-			rt.clients.resumeLater(c)
+			c.gaveUp = c.received
+			c.refusePostponed(errClusterDown.Error())
+			if rt.member.modeOf(c) == modeSentinel { // the other Sentinels may know a leader
+				c.flags |= closeAfter
+			}
 		}
 	}
 	clear(rt.parked[len(kept):])

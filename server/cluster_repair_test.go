@@ -49,15 +49,19 @@ func (n repairingNode) Repair(a *engine.Applier) (err error) {
 	})
 }
 
-// Everything that uncommitted writes have changed is as before, on the same server and for the same connections.
-func TestRepairAfterSteppingDown(t *testing.T) {
-	c := newFakeCluster(t, 3, func(o *Options) {
+func repairingCluster(t *testing.T) *fakeCluster {
+	return newFakeCluster(t, 3, func(o *Options) {
 		open := o.OpenStore
 		o.OpenStore = func(dir, fsync string) (Store, error) {
 			node, err := open(dir, fsync)
 			return repairingNode{node.(*fakeNode)}, err
 		}
 	})
+}
+
+// Everything that uncommitted writes have changed is as before, on the same server and for the same connections.
+func TestRepairAfterSteppingDown(t *testing.T) {
+	c := repairingCluster(t)
 	c.change(func() { c.format = storeformat.Current })
 	library := func(name, reply string) string {
 		return `FUNCTION LOAD REPLACE "#!lua name=` + name + `\nredis.register_function{function_name='` + name +
@@ -88,12 +92,8 @@ func TestRepairAfterSteppingDown(t *testing.T) {
 	for _, line := range []string{"SET k lost", "PERSIST ttl", library("kept", "2"), library("added", "3"), "ACL DELUSER ann",
 		"ACL SETUSER bob on", "CONFIG SET slowlog-max-len 5 maxmemory 1gb", "HSET doc:1 n 2", "HSET doc:2 n 1", "XADD s 2-1 f v",
 		"BF.ADD seen b", "FT.CREATE j SCHEMA n NUMERIC"} {
-		for len(c.proposed) > 0 {
-			<-c.proposed
-		}
 		writers = append(writers, c.dial(0))
-		writers[len(writers)-1].send(line)
-		<-c.proposed
+		c.waits(writers[len(writers)-1], line)
 	}
 	c.elect(1)
 	for _, w := range writers {

@@ -15,11 +15,14 @@ import (
 
 func (m *member) role(x *command.Ctx) error {
 	m, r := m, x.Reply
-	if m.leads {
+	if alone := m.modeOf(x.Client) == modeStandalone; m.leads || alone {
 		r.Array(3)
 		r.BulkString("master")
 		r.Int(int64(m.view.Commit))
 		replicas := m.replicas(m.master())
+		if alone {
+			replicas = nil
+		}
 		r.Array(len(replicas))
 		for _, n := range replicas {
 			r.Array(3)

@@ -3,7 +3,8 @@ package server
 import (
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestRole(t *testing.T) {
@@ -68,7 +69,7 @@ func TestWait(t *testing.T) {
 // blocked returns the id of a client that waits.
 func (w *wire) blocked() string {
 	w.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		for _, line := range strings.Split(w.do("CLIENT LIST"), `\n`) {
 			if strings.Contains(line, "flags=b") {
 				id, _, _ := strings.Cut(line[strings.Index(line, "id=")+3:], " ")

@@ -373,12 +373,12 @@ func (m *member) asking(x *command.Ctx) error {
 }
 
 func (m *member) readOnly(x *command.Ctx) error {
-	x.Client.(*conn).flags |= readsReplica
+	x.Client.(*conn).ReadOnly = true
 	return m.asking(x)
 }
 
 func (m *member) readWrite(x *command.Ctx) error {
-	x.Client.(*conn).flags &^= readsReplica
+	x.Client.(*conn).ReadOnly = false
 	return m.asking(x)
 }
 
@@ -401,7 +401,7 @@ func (m *member) clusterLinks(x *command.Ctx) error {
 		r.BulkString("direction")
 		r.BulkString(direction)
 		r.BulkString("node")
-		r.BulkString(c.name)
+		r.BulkString(c.Name)
 		r.BulkString("create-time")
 		r.Int(m.clock.Millis - (m.clock.Uptime - c.created))
 		r.BulkString("events")

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"time"
@@ -18,17 +19,25 @@ import (
 // election, and no client sees an error if it follows MOVED:
 //
 //  1. Writes wait, as with CLIENT PAUSE.
-//  2. When every turn is committed, all commands wait, and the store gives the lead to another node.
-//  3. When the new leader is known the commands go on, and learn where it is.
+//  2. When they are committed, all commands wait. Reads that need a majority's confirmation might otherwise never end.
+//  3. When those are confirmed too, the store gives the lead to another node.
+//  4. When the new leader is known the commands go on, and learn where it is.
 
 // handover is a planned change of the leader that is under way.
 type handover struct {
 	to          uint64 // 0: whoever is furthest
 	done        func(error)
+	lastWrite   uint64 // the newest turn that can have rows; 0: not known yet
+	acksUntil   int64  // uptime until which it waits for clients in WAIT; 0: the writes are not durable yet
+	pausesAll   bool
 	transferred bool
 	until       int64  // uptime when it is given up
 	resume      func() // ends its pause
 }
+
+// transferring reports whether this leader is about to give up its lease for another node. A reply would then wait for a confirmation
+// that may never come, which closes its client. So blocked commands do not time out meanwhile.
+func (m *member) transferring() bool { return m.leads && m.handover != nil && m.handover.pausesAll }
 
 // transferTimeouts is how many election timeouts a handover may take. By default that is as long as Redis gives a manual failover.
 const transferTimeouts = 10
@@ -40,6 +49,7 @@ type leadership struct {
 	log     *slog.Logger
 	ks      *engine.Keyspace
 	env     *command.Env
+	acks    *replicaAcks
 	busy    *busy
 	commits *commits
 	ending  *ending
@@ -57,6 +67,7 @@ type leadership struct {
 	wake    func()
 
 	placeAt int64 // uptime before which leadership is not passed to a preferred node
+	stopAt  int64 // uptime until which a former leader that shuts down still tells its clients of the new one; 0: not set
 }
 
 // clusterFailover lets this node lead. The leader itself lets another one lead: the one named, or the one that is furthest.
@@ -103,14 +114,15 @@ func (l *leadership) transfer(to uint64, done func(error)) {
 func (l *leadership) advance() {
 	h := l.member.handover
 	switch {
+	case h == nil && l.stopAt != 0 && l.clock.Uptime >= l.stopAt:
+		l.stepDownAndStop()
 	case h == nil:
 	case !l.member.leads && l.member.leader() != nil:
 		l.end(nil)
 	case l.clock.Uptime >= h.until:
 		l.end(errors.New("no other node became the leader in time"))
-	case !h.transferred && !l.ks.TurnTouched() && (*l.store).Durable() >= l.commits.newest:
+	case !h.transferred && !l.ks.TurnTouched() && l.drain(h):
 		h.transferred = true
-		l.paused.pause(h.until, true)
 		l.member.store.Transfer(h.to, func(err error) {
 			if err != nil {
 				l.inbox.post(func() {
@@ -123,6 +135,31 @@ func (l *leadership) advance() {
 	}
 }
 
+// drain pauses all commands once the writes are durable, and reports whether every turn is.
+func (l *leadership) drain(h *handover) bool {
+	durable := (*l.store).Durable()
+	h.lastWrite = cmp.Or(h.lastWrite, l.commits.newest)
+	if durable >= h.lastWrite && !h.pausesAll {
+		h.acksUntil = cmp.Or(h.acksUntil, l.clock.Uptime+l.member.electionTimeout().Milliseconds())
+		if l.member.neverProxies() && l.clock.Uptime < h.acksUntil && l.owesAcks() {
+			return false
+		}
+		h.pausesAll = true
+		l.paused.pause(h.until, true)
+	}
+	return durable >= l.commits.newest
+}
+
+// owesAcks reports whether a client still waits for the reply to WAIT. That cannot move to the next leader, and Redisson repeats a write
+// whose WAIT has failed. A reply of this turn leaves only at the turn's end, and needs the lease until then.
+func (l *leadership) owesAcks() bool {
+	if len(l.member.clients.dirty) > 0 {
+		l.wake()
+		return true
+	}
+	return len(l.acks.waiters) > 0
+}
+
 func (l *leadership) end(err error) {
 	h := l.member.handover
 	l.member.handover = nil
@@ -130,9 +167,13 @@ func (l *leadership) end(err error) {
 	h.done(err)
 }
 
+// redirectTime is how long, in ms, a leader stays up after it has stepped down for a shutdown. Some drivers look for the new leader only
+// after a MOVED or a Sentinel's event, and would otherwise wait for this node's return.
+const redirectTime = 1000
+
 // stepDownAndStop ends the server. If it leads, another node takes the lead first.
 func (l *leadership) stepDownAndStop() {
-	if l.ending.leaving && l.member.handover != nil {
+	if l.ending.leaving && (l.member.handover != nil || l.clock.Uptime < l.stopAt) {
 		return // one signal may ask twice
 	}
 	l.ending.leaving = true
@@ -146,6 +187,10 @@ func (l *leadership) stepDownAndStop() {
 			l.log.Warn("leadership transfer failed before shutdown", "error", err)
 		} else {
 			l.log.Info("leadership transferred", "took", time.Since(start).Round(time.Millisecond))
+		}
+		if err == nil && l.stopAt == 0 && l.member.neverProxies() {
+			l.stopAt = l.clock.Uptime + redirectTime
+			return
 		}
 		l.ending.stopped = true
 	})

@@ -33,6 +33,10 @@ type waiter struct {
 
 // wait replies by reply when enough nodes have all turns so far, or ms have passed.
 func (ra *replicaAcks) wait(x *command.Ctx, t *waiter, ms int64, reply func(r command.Reply, replicas int, local bool)) {
+	if ra.member.modeOf(x.Client) == modeStandalone { // it has no replicas
+		count := reply
+		t.want, reply = 0, func(r command.Reply, _ int, local bool) { count(r, 0, local) }
+	}
 	t.turn = ra.commits.newest
 	if ra.ks.TurnTouched() {
 		t.turn = ra.ks.Turn()

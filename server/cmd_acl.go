@@ -140,7 +140,7 @@ func (ac *accounts) aclCat(x *command.Ctx) error {
 }
 
 func aclWhoAmI(x *command.Ctx) error {
-	x.Reply.BulkString(x.Client.(*conn).user.Name)
+	x.Reply.BulkString(x.Client.(*conn).User.Name)
 	return nil
 }
 

@@ -137,7 +137,7 @@ func (s *Server) backup(x *command.Ctx) error {
 		}
 	}
 	reply := []byte("+OK\r\n")
-	if ok && c.flags&(replyOff|replySkip) != 0 {
+	if ok && c.Replies.Silent() {
 		reply = nil
 	}
 	return s.waits.later(x, func(done func([]byte, error)) {

@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 )
 
@@ -96,7 +97,7 @@ func (cc *connectionCommands) client() []command.Spec {
 					Summary:    "Suspends commands processing.",
 					Complexity: "O(1)"},
 				{Name: "reply", Arity: 3, Since: "3.2.0", Do: clientReply,
-					Flags:      base,
+					Flags:      base | command.LeaderOnly,
 					Syntax:     "<ON | OFF | SKIP>",
 					Summary:    "Instructs the server whether to reply to commands.",
 					Complexity: "O(1)"},
@@ -202,7 +203,7 @@ func clientInfo(x *command.Ctx) error {
 }
 
 func clientGetName(x *command.Ctx) error {
-	if name := x.Client.(*conn).name; name != "" {
+	if name := x.Client.(*conn).Name; name != "" {
 		x.Reply.BulkString(name)
 	} else {
 		x.Reply.Nil()
@@ -215,7 +216,7 @@ func clientSetName(x *command.Ctx) error {
 	if err := checkClientName(name); err != nil {
 		return err
 	}
-	x.Client.(*conn).name = name
+	x.Client.(*conn).Name = name
 	x.Reply.Status("OK")
 	return nil
 }
@@ -227,17 +228,17 @@ func clientSetInfo(x *command.Ctx) error {
 		if err := checkAttribute(value, "lib-name"); err != nil {
 			return err
 		}
-		c.libName = value
+		c.LibName = value
 	case x.Is(2, "lib-ver"):
 		if err := checkAttribute(value, "lib-ver"); err != nil {
 			return err
 		}
-		c.libVer = value
+		c.LibVer = value
 	case x.Is(2, "traceparent"): // an extension
 		if value != "" && !isTraceparent(value) {
 			return errTraceparent
 		}
-		c.trace = value
+		c.Trace = value
 	default:
 		return command.Error("ERR Unrecognized option '" + string(x.Args[2]) + "'")
 	}
@@ -265,27 +266,33 @@ func (cc *connectionCommands) clientList(x *command.Ctx) error {
 	if err != nil {
 		return err
 	}
+	x.Reply.Verbatim("txt", describeAll(f.apply(cc.listed())))
+	return nil
+}
+
+func describeAll(list []*conn) string {
 	var b strings.Builder
-	for _, c := range f.apply(cc.listed()) {
+	for _, c := range list {
 		b.WriteString(c.describe())
 		b.WriteByte('\n')
 	}
-	x.Reply.Verbatim("txt", b.String())
-	return nil
+	return b.String()
 }
+
+const errNoSuchClient command.Error = "ERR No such client"
 
 // clientKill closes connections. CLIENT KILL addr | filter value ...
 func (cc *connectionCommands) clientKill(x *command.Ctx) error {
 	me := x.Client.(*conn)
 	if len(x.Args) == 3 {
 		for _, c := range cc.listed() {
-			if me.sees(c) && c.addr == string(x.Args[2]) {
+			if me.sees(c) && c.Addr == string(x.Args[2]) {
 				cc.clients.kill(c, me)
 				x.Reply.Status("OK")
 				return nil
 			}
 		}
-		return command.Error("ERR No such client")
+		return errNoSuchClient
 	}
 	f, err := cc.parseClientFilter(x, true)
 	if err != nil {
@@ -299,13 +306,12 @@ func (cc *connectionCommands) clientKill(x *command.Ctx) error {
 	return nil
 }
 
-func setFlag(x *command.Ctx, flag connFlags) error {
-	c := x.Client.(*conn)
+func setMode(x *command.Ctx, mode *bool) error {
 	switch {
 	case x.Is(2, "on"):
-		c.flags |= flag
+		*mode = true
 	case x.Is(2, "off"):
-		c.flags &^= flag
+		*mode = false
 	default:
 		return command.ErrSyntax
 	}
@@ -313,24 +319,24 @@ func setFlag(x *command.Ctx, flag connFlags) error {
 	return nil
 }
 
-func clientNoEvict(x *command.Ctx) error { return setFlag(x, noEvict) }
+func clientNoEvict(x *command.Ctx) error { return setMode(x, &x.Client.(*conn).NoEvict) }
 
 // clientCapa notes Valkey's one capability, for the CAPA filter only. It allows REDIRECT errors, which evald never sends.
 // The capability "leader" is evald's: the leader then runs a proxied client's NodeLocal commands itself.
 func clientCapa(x *command.Ctx) error {
 	for i := 2; i < len(x.Args); i++ {
 		if x.Is(i, "redirect") {
-			x.Client.(*conn).redirects = true
+			x.Client.(*conn).Redirects = true
 		} else if x.Is(i, "leader") {
 			c := x.Client.(*conn)
-			c.origin.wantsLeader = c.origin.node != 0
+			c.WantsLeader = c.origin.node != 0
 		}
 	}
 	x.Reply.Status("OK")
 	return nil
 }
 
-func clientNoTouch(x *command.Ctx) error { return setFlag(x, noTouch) }
+func clientNoTouch(x *command.Ctx) error { return setMode(x, &x.Client.(*conn).NoTouch) }
 
 func (p *pauser) clientPause(x *command.Ctx) error {
 	all := true
@@ -368,13 +374,13 @@ func clientReply(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	switch {
 	case x.Is(2, "on"):
-		c.flags &^= replyOff | replySkip | replySkipNext
+		c.Replies = 0
 		x.Reply.Status("OK")
 	case x.Is(2, "off"):
-		c.flags |= replyOff
+		c.Replies |= session.RepliesOff
 	case x.Is(2, "skip"):
-		if c.flags&replyOff == 0 {
-			c.flags |= replySkipNext
+		if c.Replies&session.RepliesOff == 0 {
+			c.Replies |= session.SkipNext
 		}
 	default:
 		return command.ErrSyntax
@@ -387,13 +393,11 @@ func clientReply(x *command.Ctx) error {
 func dropReply(c *conn, from int) {
 	spec := c.last
 	confirms := spec != nil && spec.Parent() == nil && spec.Flags&command.PubSub != 0 && spec.Flags&command.NoScript != 0
-	if c.flags&(replyOff|replySkip) != 0 && !confirms && len(c.out.Buf) > from {
+	if c.Replies.Silent() && !confirms && len(c.out.Buf) > from {
 		c.takeBack(from)
+		c.silent = c.saw
 	}
-	c.flags &^= replySkip
-	if c.flags&replySkipNext != 0 {
-		c.flags = c.flags&^replySkipNext | replySkip
-	}
+	c.Replies = c.Replies.Advance()
 }
 
 // takeBack removes the output from offset from on.

@@ -90,18 +90,18 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 	is := func(attribute string) bool { return attribute != "" && attribute == text }
 	switch name {
 	case "addr":
-		return func(c *conn) bool { return is(c.addr) }, nil
+		return func(c *conn) bool { return is(c.Addr) }, nil
 	case "laddr":
 		return func(c *conn) bool { return is(c.laddr) }, nil
 	case "name":
-		return func(c *conn) bool { return is(c.name) }, nil
+		return func(c *conn) bool { return is(c.Name) }, nil
 	case "lib-name":
-		return func(c *conn) bool { return is(c.libName) }, nil
+		return func(c *conn) bool { return is(c.LibName) }, nil
 	case "lib-ver":
-		return func(c *conn) bool { return is(c.libVer) }, nil
+		return func(c *conn) bool { return is(c.LibVer) }, nil
 	case "ip":
 		return func(c *conn) bool {
-			host, _, err := net.SplitHostPort(c.addr)
+			host, _, err := net.SplitHostPort(c.Addr)
 			return err == nil && is(host)
 		}, nil
 	case "type":
@@ -112,7 +112,7 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 		if user == nil {
 			return nil, command.Error("ERR No such user '" + text + "'")
 		}
-		return func(c *conn) bool { return c.user == user }, nil
+		return func(c *conn) bool { return c.User == user }, nil
 	case "db":
 		if !isInt {
 			return nil, command.Error("ERR DB is not an integer or out of range")
@@ -120,14 +120,14 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 		if n < 0 || n >= int64(cc.ks.Databases()) {
 			return nil, command.Error(fmt.Sprint("ERR DB number should be between 0 and ", cc.ks.Databases()-1))
 		}
-		return func(c *conn) bool { return c.db.Index() == int(n) }, nil
+		return func(c *conn) bool { return c.DB.Index() == int(n) }, nil
 	case "flags":
 		if strings.Trim(text, "ABEIMNOPRSTUbcdeirtux") != "" {
 			return nil, command.Error("ERR Unknown flags found in the provided filter: " + text)
 		}
 		return func(c *conn) bool {
 			letters := c.flagLetters()
-			if c.flags&readsReplica != 0 {
+			if c.ReadOnly {
 				letters += "r"
 			}
 			return strings.Trim(text, letters) == ""
@@ -136,7 +136,7 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 		if strings.Trim(text, "r") != "" {
 			return nil, command.Error("ERR Unknown capa found in the provided filter: " + text)
 		}
-		return func(c *conn) bool { return text == "" || c.redirects }, nil
+		return func(c *conn) bool { return text == "" || c.Redirects }, nil
 	case "maxage", "idle":
 		switch {
 		case !isInt:

@@ -13,7 +13,7 @@ import (
 // clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
 func (m *member) clustered(do command.Handler) command.Handler {
 	return func(x *command.Ctx) error {
-		if m.view == nil {
+		if m.view == nil || hidesCluster(m.modeOf(x.Client)) {
 			return command.Error("ERR This instance has cluster support disabled")
 		}
 		return do(x)
@@ -96,17 +96,17 @@ func (m *member) clusterQuestions() []command.Spec {
 			Summary:    "Returns information about the state of a node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "nodes", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterNodes),
+		{Name: "nodes", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.clusterNodes),
 			Flags:      command.Stale | command.NodeLocal,
 			Summary:    "Returns the cluster configuration for a node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "shards", Arity: 2, Since: "7.0.0", Do: m.clustered(m.clusterShards),
+		{Name: "shards", Arity: 2, Since: "7.0.0", Do: m.namingLeader(m.clusterShards),
 			Flags:      command.Loading | command.Stale,
 			Summary:    "Returns the mapping of cluster slots to shards.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "slots", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterSlots),
+		{Name: "slots", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.clusterSlots),
 			Flags:      command.Loading | command.Stale,
 			Summary:    "Returns the mapping of cluster slots to nodes.",
 			Complexity: "O(1)",

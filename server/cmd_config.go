@@ -23,6 +23,9 @@ import (
 
 // configCommands has CONFIG.
 type configCommands struct {
+	sockets   *sockets
+	countHTTP func()
+
 	config     *config.Table
 	stats      *stats.Counters
 	ks         *engine.Keyspace
@@ -112,15 +115,9 @@ func (c change) needsFormat8() bool {
 
 // set sets all parameters or none.
 func (cc *configCommands) set(x *command.Ctx) error {
-	changes, err := cc.changes(x)
+	changes, err := cc.assign(x)
 	if err != nil {
 		return err
-	}
-	for i, c := range changes {
-		if err := c.Value.Set(c.next); err != nil {
-			restore(changes[:i])
-			return errNotSet(c.givenName, err)
-		}
 	}
 	if slices.ContainsFunc(changes, func(c change) bool { return cc.member.replicates(c.Parameter) && c.needsFormat8() }) {
 		if err := cc.ks.RequireFormat(storeformat.V8); err != nil {
@@ -154,6 +151,28 @@ func (cc *configCommands) set(x *command.Ctx) error {
 	cc.live.Changed(engine.OnEverything) // its limits, or a parameter that a module reads
 	x.Reply.Status("OK")
 	return nil
+}
+
+// assign gives the parameters of a CONFIG SET their values, all or none, without applying them.
+func (cc *configCommands) assign(x *command.Ctx) ([]change, error) {
+	changes, err := cc.changes(x)
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range changes {
+		if err := c.Value.Set(c.next); err != nil {
+			restore(changes[:i])
+			return nil, errNotSet(c.givenName, err)
+		}
+	}
+	return changes, nil
+}
+
+// check returns the error of a CONFIG SET with a bad name or value, and changes nothing.
+func (cc *configCommands) check(x *command.Ctx) error {
+	changes, err := cc.assign(x)
+	restore(changes)
+	return err
 }
 
 // changes returns the changes that a CONFIG SET asks for, or an error if the client may not make one of them.
@@ -206,6 +225,8 @@ func (cc *configCommands) resetStat(x *command.Ctx) error {
 	for _, spec := range cc.env.Table.All() {
 		*spec.Usage() = command.Usage{}
 	}
+	cc.countHTTP()
+	cc.sockets.ResetThreadStats()
 	*cc.stats = stats.Counters{PeakMemory: cc.memory.used()}
 	cc.saving.finished, cc.live.Stats = 0, live.Stats{}
 	cc.sched.shares.resetStats()

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // connection declares the commands about the caller's own connection, except CLIENT.
@@ -21,7 +22,7 @@ func (cc *connectionCommands) connection() []command.Spec {
 			Complexity: "O(1)"},
 		{Name: "hello", Arity: -1, Since: "6.0.0", Do: cc.hello,
 			Flags:      base | command.NoAuth | command.AllowBusy,
-			Syntax:     "[protover [AUTH username password] [SETNAME clientname]]",
+			Syntax:     "[protover [AUTH username password] [SETNAME clientname] [RAFT]]",
 			Summary:    "Handshakes with the Redis server.",
 			Complexity: "O(1)"},
 		{Name: "ping", Arity: -1, Since: "1.0.0", Do: ping,
@@ -56,7 +57,7 @@ func ping(x *command.Ctx) error {
 		return command.WrongArity(x.Spec.Name)
 	}
 	c, isConn := x.Client.(*conn)
-	if isConn && x.Mode&command.InScript == 0 && c.subs.count() > 0 && !c.out.RESP3 {
+	if isConn && x.Mode&command.InScript == 0 && c.Subs.Count() > 0 && !c.out.RESP3 {
 		x.Reply.Array(2)
 		x.Reply.BulkString("pong")
 		if len(x.Args) == 2 {
@@ -97,11 +98,7 @@ func quitCmd(x *command.Ctx) error {
 func (cc *connectionCommands) resetCmd(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	cc.forget(c)
-	c.out.RESP3 = false
-	c.flags &^= replyOff | replySkip | replySkipNext | noTouch | noEvict | readsReplica
-	c.name, c.trace = "", ""
-	c.db = cc.ks.DB(0)
-	c.setUser(cc.acl.defaultUser, cc.acl.defaultUser.Open())
+	c.resetSession()
 	x.Reply.Status("RESET")
 	return nil
 }
@@ -114,7 +111,7 @@ func (ac *accounts) auth(x *command.Ctx) error {
 	if len(x.Args) == 3 {
 		name = string(x.Args[1])
 	} else if ac.defaultUser.NoPass() {
-		return ac.loginError("ERR AUTH <password> called without any password configured for the default user. " +
+		return ac.loginError(c, "ERR AUTH <password> called without any password configured for the default user. "+
 			"Are you sure your configuration is correct?")
 	}
 	if err := ac.authenticate(c, name, password, x.Mode); err != nil {
@@ -131,25 +128,26 @@ func (ac *accounts) authenticate(c *conn, name string, password []byte, mode com
 	u := ac.users[name]
 	if u == nil || !u.Accepts(password) {
 		ac.logRefusal(c, mode, acl.Auth, "AUTH", name)
-		return ac.loginError(errWrongPass)
+		return ac.loginError(c, errWrongPass)
 	}
 	c.setUser(u, true)
 	if ac.env.Loading {
-		c.password = string(password)
+		c.Password, c.MustLogIn = string(password), false
 	}
 	return nil
 }
 
 // loginError returns err, or LOADING while a node has not loaded its cluster's users: the same login may succeed then.
-func (ac *accounts) loginError(err command.Error) error {
+func (ac *accounts) loginError(c *conn, err command.Error) error {
 	if ac.env.Loading && ac.member.inCluster() {
+		c.MustLogIn = true
 		return command.ErrLoading
 	}
 	return err
 }
 
 // hello describes the server. Its options choose the protocol, log the client in and name it.
-// HELLO [protover [AUTH username password] [SETNAME clientname]]
+// HELLO [protover [AUTH username password] [SETNAME clientname] [RAFT]]
 func (cc *connectionCommands) hello(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	proto := int64(x.Reply.Proto())
@@ -165,6 +163,7 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 	}
 	var name, password []byte
 	var setName *string
+	raft := false
 	for i := 2; i < len(x.Args); i++ {
 		switch {
 		case x.Is(i, "auth") && i+2 < len(x.Args):
@@ -177,6 +176,8 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 			}
 			setName = &text
 			i++
+		case x.Is(i, "raft"):
+			raft = true
 		default:
 			return command.Error("ERR Syntax error in HELLO option '" + string(x.Args[i]) + "'")
 		}
@@ -186,24 +187,32 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 			return err
 		}
 	}
-	if !c.authed {
+	if c.Anonymous {
 		return command.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the " +
 			"HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol " +
 			"version at the same time")
 	}
 	if setName != nil {
-		c.name = *setName
+		c.Name = *setName
 	}
-	c.out.RESP3 = proto == 3
-	r := x.Reply
+	c.RESP3, c.out.RESP3 = proto == 3, proto == 3
+	if raft {
+		c.SeesRaft = true
+		c.KnowsCluster = cc.member.redirects(c)
+	}
+	cc.greet(x, c, proto)
+	return nil
+}
+
+// greet writes the reply to HELLO.
+func (cc *connectionCommands) greet(x *command.Ctx, c *conn, proto int64) {
+	r, mode := x.Reply, cc.member.modeOf(c)
 	split := cc.shards.Enabled() && cc.shards.Distributed()
 	switch {
 	case c.flags&asksSentinel != 0:
 		r.Map(6)
-	case split:
-		r.Map(8)
 	default:
-		r.Map(7)
+		r.Map(7 + info.Flag(split) + info.Flag(mode != modeAuto))
 	}
 	r.BulkString("server")
 	r.BulkString("redis")
@@ -218,11 +227,15 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 		r.BulkString("sentinel")
 		r.BulkString("modules")
 		r.Array(0)
-		return nil
+		return
 	}
-	r.BulkString(cc.member.mode())
+	if hidesCluster(mode) {
+		r.BulkString("standalone")
+	} else {
+		r.BulkString(cc.member.mode())
+	}
 	r.BulkString("role")
-	if cc.member.leads && (cc.member.inCluster() || !cc.ks.Linked()) {
+	if mode == modeStandalone || cc.member.leads && (cc.member.inCluster() || !cc.ks.Linked()) {
 		r.BulkString("master")
 	} else {
 		r.BulkString("replica")
@@ -233,7 +246,10 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 		r.BulkString("shard")
 		r.Int(int64(cc.shards.Network().Self()))
 	}
-	return nil
+	if mode != modeAuto { // tells our tools to send RAFT
+		r.BulkString("client-mode")
+		r.BulkString(mode)
+	}
 }
 
 // checkClientName refuses a name that would break the format of CLIENT LIST.

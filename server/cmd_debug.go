@@ -86,6 +86,8 @@ SET-BULK-THRESHOLD <elements>
     tests.
 SET-DISABLE-DENY-SCRIPTS <0|1>
     Let scripts call the commands that are denied to them, or not.
+SET-LOAD-TIMEOUT <milliseconds>
+    Limit the CPU time of a new library's top level: an extension, for tests.
 SLEEP <seconds>
     Stop the server for <seconds>. Decimals allowed.
 STRINGMATCH-LEN <pattern> <string>
@@ -164,6 +166,8 @@ func (d *debugCommand) run(x *command.Ctx) error {
 	case name == "set-disable-deny-scripts" && n == 3:
 		d.scripts.AnyCommand = string(x.Args[2]) != "0"
 		r.Status("OK")
+	case name == "set-load-timeout" && n == 3:
+		return d.setLoadTimeout(x)
 	case name == "set-aside-after" && n == 3:
 		us, err := x.Int(2)
 		if err != nil || us < 0 || us > scripting.DefaultPreemptAfter/1000 {
@@ -340,5 +344,15 @@ func debugProtocol(x *command.Ctx) error {
 		return command.Error("ERR Wrong protocol type name. Please use one of the following: " +
 			"string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 	}
+	return nil
+}
+
+func (d *debugCommand) setLoadTimeout(x *command.Ctx) error {
+	ms, err := x.Int(2)
+	if err != nil || ms < 1 || ms > time.Minute.Milliseconds() {
+		return command.ErrOutOfRange
+	}
+	d.scripts.Limits.MaxLoad = ms * int64(time.Millisecond)
+	x.Reply.Status("OK")
 	return nil
 }

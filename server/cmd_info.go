@@ -25,6 +25,7 @@ var infoSections = []struct {
 	{"clients", false, (*Server).infoClients, "Clients"},
 	{"memory", false, (*Server).infoMemory, "Memory"},
 	{"persistence", false, (*Server).infoPersistence, "Persistence"},
+	{"threads", false, func(s *Server, b *strings.Builder) { s.threads.info(b) }, "Threads"},
 	{"stats", false, (*Server).infoStats, "Stats"},
 	{"replication", false, func(s *Server, b *strings.Builder) {
 		s.repl.Info(b, s.runID)
@@ -38,6 +39,7 @@ var infoSections = []struct {
 	{"errorstats", false, (*Server).infoErrorStats, "Errorstats"},
 	{"latencystats", true, (*Server).infoLatencyStats, "Latencystats"},
 	{"scriptusers", true, func(s *Server, b *strings.Builder) { s.sched.shares.info(b) }, "Scriptusers"},
+	{"shares", true, (*Server).infoShares, "Shares"},
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
 	{"cluster", false, (*Server).infoCluster, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},
@@ -53,12 +55,13 @@ func (s *Server) info(x *command.Ctx) error {
 	for _, a := range x.Args[1:] {
 		want[strings.ToLower(string(a))] = true
 	}
-	x.Reply.Verbatim("txt", s.infoText(func(name string, extra bool) bool {
+	text := s.infoText(func(name string, extra bool) bool {
 		if name == "search" { // as in Redis, "all" leaves out the sections of modules
 			return !s.env.Redis74 && (want[name] || want["modules"] || want["everything"])
 		}
 		return want[name] || want["all"] || want["everything"] || (len(want) == 0 || want["default"]) && !extra
-	}))
+	})
+	x.Reply.Verbatim("txt", presentInfo(text, s.member.modeOf(x.Client)))
 	return nil
 }
 
@@ -109,11 +112,11 @@ func (s *Server) infoServer(b *strings.Builder) {
 		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
-		"multiplexing_api", s.sockets.poll.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,
+		"multiplexing_api", s.sockets.Kernel.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,
 		"tcp_port", s.config.AnyPort(), "server_time_usec", s.clock.Micros, "uptime_in_seconds", uptime,
 		"uptime_in_days", uptime/86400, "hz", s.config.Hz, "configured_hz", s.config.Hz,
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
-		"io_threads_active", 0, "clock_offset_ms", s.clock.Offset().Milliseconds(),
+		"io_threads_active", min(1, s.config.IOThreads-1), "clock_offset_ms", s.clock.Offset().Milliseconds(),
 	)
 	info.Fields(b, s.zones.Info()...)
 }
@@ -123,7 +126,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 	for _, c := range s.clients.all {
 		used, _ := c.in.Buffered()
 		maxIn, maxOut = max(maxIn, used), max(maxOut, c.unsent())
-		if c.subs.count() > 0 {
+		if c.Subs.Count() > 0 {
 			pubsub++
 		}
 		if c.flags&isPaused != 0 {
@@ -132,7 +135,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 	}
 	watching := 0
 	for _, c := range s.clients.all {
-		if len(c.watched) > 0 {
+		if len(c.Watched) > 0 {
 			watching++
 		}
 	}
@@ -270,12 +273,13 @@ func (s *Server) infoStats(b *strings.Builder) {
 	st, ks, repl := &s.stats, s.ks.Stats(), s.repl.Stats()
 	prefixes := 0
 	for c := range s.tracked.bcast {
-		prefixes += len(c.tracking.prefixes)
+		prefixes += len(c.Tracking.Prefixes)
 	}
 	items := 0
 	for _, ids := range s.tracked.keys {
 		items += len(ids)
 	}
+	s.countHTTP()
 	info.Fields(b,
 		"total_connections_received", st.Connections, "total_commands_processed", stats.TotalCommands(s.table),
 		"instantaneous_ops_per_sec", int(st.CommandsRate.Mean()+0.5), "total_net_input_bytes", st.BytesIn,
@@ -289,6 +293,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", 0,
 		"current_eviction_exceeded_time", 0, "keyspace_hits", ks.Hits, "keyspace_misses", ks.Misses,
 	)
+	reads, writes := s.threads.transfers()
 	info.Fields(b,
 		"eventloop_cycles", st.Turns.Calls, "eventloop_duration_sum", st.Turns.Nanos/1000,
 		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", len(s.hub.channels), "pubsub_patterns", len(s.hub.patterns),
@@ -299,7 +304,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"tracking_total_keys", len(s.tracked.keys), "tracking_total_items", items,
 		"tracking_total_prefixes", prefixes, "unexpected_error_replies", 0, "total_error_replies", st.Errors,
 		"dump_payload_sanitizations", 0, "total_reads_processed", 0, "total_writes_processed", 0,
-		"io_threaded_reads_processed", 0, "io_threaded_writes_processed", 0,
+		"io_threaded_reads_processed", reads, "io_threaded_writes_processed", writes,
 		"client_query_buffer_limit_disconnections", st.QueryBufferDisconnects,
 		"client_output_buffer_limit_disconnections", st.OutputBufferDisconnects, "reply_buffer_shrinks", 0,
 		"reply_buffer_expands", 0, "acl_access_denied_auth", st.ACLDenied[acl.Auth],

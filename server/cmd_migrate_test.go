@@ -52,7 +52,7 @@ func testMigrate(t *testing.T, target string) {
 		{`MIGRATE HOST PORT a 0 100 AUTH2 x`, "-ERR syntax error"},
 		{`SET a v`, "OK"},
 		{`MIGRATE HOST ` + nobody + ` a 0 1000`, "-IOERR error or timeout writing to target instance"},
-		{`MIGRATE HOST ` + mute + ` a 0 20`, "-IOERR error or timeout reading to target instance"},
+		{`MIGRATE HOST ` + mute + ` a 0 1000`, "-IOERR error or timeout reading to target instance"},
 		{`MIGRATE HOST PORT a 99 10000`, "-ERR Target instance replied with error: ERR DB index is out of range"},
 		{`MIGRATE HOST PORT a 0 10000 AUTH2 foo bar`, "-ERR Target instance replied with error: WRONGPASS invalid username-password pair or user is disabled."},
 		{`EXISTS a`, "1"},

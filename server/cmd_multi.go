@@ -2,32 +2,12 @@ package server
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/session"
 )
-
-// transaction holds the commands that MULTI has queued.
-type transaction struct {
-	queued []queued
-	bytes  int
-	flags  command.Flags // of all queued commands: EXEC is refused if one of them would be
-}
-
-type queued struct {
-	spec *command.Spec
-	args [][]byte
-}
-
-func (t *transaction) queue(spec *command.Spec, args [][]byte) {
-	t.queued = append(t.queued, queued{spec, cloneArgs(args)})
-	for _, a := range args {
-		t.bytes += len(a)
-	}
-	t.flags |= spec.CallFlags(args)
-}
 
 // transactions runs MULTI and EXEC.
 type transactions struct {
@@ -77,17 +57,17 @@ func (t *transactions) runsAtOnce(spec *command.Spec) bool {
 
 func multi(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	if c.flags&inMulti != 0 {
+	if c.Tx.Open {
 		return command.ErrNestedMulti
 	}
-	c.flags |= inMulti
+	c.Tx.Open = true
 	x.Reply.Status("OK")
 	return nil
 }
 
 func (t *watchTable) discardCmd(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	if c.flags&inMulti == 0 {
+	if !c.Tx.Open {
 		return command.Error("ERR DISCARD without MULTI")
 	}
 	t.discard(c)
@@ -98,19 +78,18 @@ func (t *watchTable) discardCmd(x *command.Ctx) error {
 
 // discard ends a transaction without running it, and unwatches its keys.
 func (t *watchTable) discard(c *conn) {
-	c.flags &^= inMulti | dirtyCAS | dirtyExec
-	c.tx = transaction{}
+	c.Tx = session.Transaction{}
 	t.unwatch(c)
 }
 
 // exec runs the queued commands inside the unit that dispatch has begun for EXEC.
 func (t *transactions) exec(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	if c.flags&inMulti == 0 {
+	if !c.Tx.Open {
 		return command.Error("ERR EXEC without MULTI")
 	}
-	t.running.exec = execution{x.Args, c.tx, c.flags, c.watched}
-	if c.tx.scripts() {
+	t.running.exec = execution{x.Args, c.Tx, c.Watched}
+	if c.Tx.HasScript() {
 		t.ks.TrackReads()
 	}
 	err := t.run(c, x)
@@ -122,42 +101,35 @@ func (t *transactions) exec(x *command.Ctx) error {
 
 // run ends MULTI and runs its commands, unless a watched key has changed or a command was refused.
 func (t *transactions) run(c *conn, x *command.Ctx) error {
-	queue, flags := c.tx.queued, c.flags
+	tx := c.Tx
 	expired := t.watches.expired(c)
 	t.watches.discard(c)
 	switch {
-	case flags&dirtyExec != 0:
+	case tx.Aborted:
 		return command.ErrExecAbort
-	case flags&dirtyCAS != 0 || expired:
+	case tx.Conflict || expired:
 		t.ks.SawAll() // the reply tells that a watched key has changed
 		x.Reply.NilArray()
 		return nil
 	}
-	return t.runWhole(c, x, queue)
+	return t.runWhole(c, x, tx.Queued)
 }
 
 // execution is the state of a connection before EXEC.
 type execution struct {
 	args    [][]byte // nil: no EXEC is running
-	tx      transaction
-	flags   connFlags
-	watched []*watch
+	tx      session.Transaction
+	watched []*session.Watch
 }
 
 // resume takes a connection back to where it was before EXEC, which has been undone.
 func (t *transactions) resume(c *conn, e execution) {
 	t.running.exec = execution{}
-	c.tx, c.watched = e.tx, e.watched
-	c.flags |= e.flags & (inMulti | dirtyCAS | dirtyExec)
+	c.Tx, c.Watched = e.tx, e.watched
 	for _, w := range e.watched {
-		t.watches.byKey[w.key] = append(t.watches.byKey[w.key], w)
-		c.names += nameSize(len(w.key))
+		t.watches.byKey[w.Key] = append(t.watches.byKey[w.Key], w)
+		c.names += nameSize(len(w.Key))
 	}
-}
-
-// scripts reports whether a script is among the commands.
-func (t *transaction) scripts() bool {
-	return slices.ContainsFunc(t.queued, func(q queued) bool { return q.spec.Group == command.GroupScripting })
 }
 
 // maxHeld bounds the memory that a transaction holds for undo and for messages, as a multiple of max-unit-bytes.
@@ -165,17 +137,17 @@ const maxHeld = 8
 
 // runQueue runs the commands of a transaction and writes their replies. It stops when the transaction
 // becomes too large and, if stop is set, at the first error reply. Then it returns the reason.
-func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (failed string) {
+func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command, stop bool) (failed string) {
 	spec, args := x.Spec, x.Args
 	x.Reply.Array(len(queue))
 	for _, q := range queue {
 		from := len(c.out.Buf)
-		x.Spec, x.Args, x.Mode = q.spec, q.args, command.InMulti
+		x.Spec, x.Args, x.Mode = q.Spec, q.Args, command.InMulti
 		err := c.Allowed(x)
 		if err != nil {
-			x.Reply.Error(c.user.Check(q.spec, q.args).Revoked())
+			x.Reply.Error(c.User.Check(q.Spec, q.Args).Revoked())
 		} else {
-			t.monitors.script(c, q.spec, q.args)
+			t.monitors.script(c, q.Spec, q.Args)
 			err = command.Call(x)
 		}
 		if t.env.MaxUnit > 0 && (err == command.ErrUnitTooLarge ||
@@ -194,8 +166,8 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []queued, stop bo
 
 // runWhole runs the commands of a transaction. If runQueue stops early, runWhole undoes all that they did
 // to the data, and drops their messages and replies.
-func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []queued) error {
-	save, mark, db, from := t.ks.Savepoint(), t.pushes.list.len(), c.db, len(c.out.Buf)
+func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []session.Command) error {
+	save, mark, db, from := t.ks.Savepoint(), t.pushes.list.len(), c.DB, len(c.out.Buf)
 	failed := t.runQueue(c, x, queue, t.config.MultiRollback)
 	if failed == "" {
 		t.ks.Release(save)
@@ -203,7 +175,7 @@ func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []queued) error {
 	}
 	t.ks.RollbackTo(save)
 	t.pushes.drop(mark)
-	c.out.Buf, c.db, x.DB = c.out.Buf[:from], db, db
+	c.out.Buf, c.DB, x.DB = c.out.Buf[:from], db, db
 	return command.Error(execAborted + failed[skipCode(failed):])
 }
 

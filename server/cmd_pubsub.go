@@ -206,7 +206,7 @@ func (h *hub) liveCmd(x *command.Ctx) error {
 	if !h.live.config.LiveQueries {
 		return command.Error("ERR live queries are turned off by the parameter live-queries")
 	}
-	return h.live.List(x, c.user.Name)
+	return h.live.List(x, c.User.Name)
 }
 
 func (h *hub) numPat(x *command.Ctx) error {

@@ -34,11 +34,12 @@ import (
 
 // commits is the state of the loop's commits.
 type commits struct {
-	newest     uint64      // turn handed to the store
-	committing bool        // commit is running inside a command: a panic there must stop the process
-	inline     InlineStore // nil: the store commits every turn
-	queue      QueueStore  // nil: the store does not tell what waits
-	timed      timedStore  // nil: its syncs count as quick
+	newest     uint64          // turn handed to the store
+	committing bool            // commit is running inside a command: a panic there must stop the process
+	inline     InlineStore     // nil: the store commits every turn
+	queue      QueueStore      // nil: the store does not tell what waits
+	timed      timedStore      // nil: its syncs count as quick
+	background backgroundStore // nil: Commit does little on the loop
 	loop       handoff.Job
 	gathering  gathering
 }
@@ -46,12 +47,16 @@ type commits struct {
 // A timedStore tells how long its newest fsync has taken.
 type timedStore interface{ SyncTime() time.Duration }
 
+// A backgroundStore has a Commit that leaves all of its work to another goroutine.
+type backgroundStore interface{ CommitInBackground(seq uint64) }
+
 // initCommits prepares for commits to s.store.
 func (s *Server) initCommits() {
 	s.gate.enabled, s.saving.store = true, s.store
 	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
 	s.commits.timed, _ = s.store.(timedStore)
+	s.commits.background, _ = s.store.(backgroundStore)
 	s.disk.measured, _ = s.store.(measuredStore)
 	s.commits.loop.Init(func() {
 		s.delays.endInline()
@@ -89,9 +94,12 @@ func (s *Server) commitTurn() bool {
 		}
 		return true
 	}
-	if s.commits.inline == nil || s.preempt.depth > 0 {
+	switch offload := s.threads.offloadsCommit(); {
+	case offload && s.commits.background != nil:
+		s.commits.background.CommitInBackground(s.commits.newest)
+	case offload || s.commits.inline == nil || s.preempt.depth > 0:
 		s.store.Commit(s.commits.newest)
-	} else if !s.commitInline(s.commits.newest) {
+	case !s.commitInline(s.commits.newest):
 		return false
 	}
 	s.acknowledge()

@@ -180,7 +180,8 @@ func databases(given []config.Setting) int {
 // read when they are needed.
 func (s *Server) effects() map[string]func() error {
 	effects := map[string]func() error{
-		"cluster-redirect":         s.router.applyRedirect,
+		"cluster-redirect":         s.applyClientMode,
+		"cluster-client-mode":      s.applyClientMode,
 		"cluster-election-timeout": s.flow.applyClusterTuning,
 		"cluster-snapshot-rate":    s.flow.applyClusterTuning,
 		"port":                     s.listeners.Rebind,

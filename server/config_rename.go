@@ -41,6 +41,16 @@ func (r renames) apply(table *command.Table) (bad error) {
 	return bad
 }
 
+// current returns the name that a command has after all lines, or "".
+func (r renames) current(name string) string {
+	for _, line := range r {
+		if strings.EqualFold(line.Words[0], name) {
+			name = line.Words[1]
+		}
+	}
+	return name
+}
+
 // lines returns the lines of the configuration file that rename commands.
 func (r renames) lines() (lines []string) {
 	for _, line := range r {

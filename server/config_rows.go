@@ -166,6 +166,7 @@ func (sp *storedParams) store(p *config.Parameter) {
 		p.Stored = changed
 		delete(sp.config.Refused, p.Name)
 		sp.ks.TouchRow(append([]byte{paramRows}, p.Name...), nil)
+		sp.member.changesSettings()
 	}
 }
 

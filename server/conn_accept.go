@@ -1,28 +1,23 @@
 package server
 
 import (
-	"net"
-	"strconv"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"
 )
 
-// sockets are the poller and the listening sockets that it watches.
+// sockets are the polled sockets, and the buffers that all clients share.
 type sockets struct {
-	poll      *poll.Poller
-	mu        sync.RWMutex // guards closed against Wake
-	closed    bool
-	events    []poll.Event // of the turn
-	readBuf   []byte       // for reading from sockets
-	spareIn   resp.Spare
-	spareOut  resp.Spare
-	transfers []poll.Transfer
-	sealed    []byte // TLS records on their way to a socket
+	transport.Sockets
+	mu       sync.RWMutex // guards closed against Wake
+	closed   bool
+	events   []poll.Event // of the turn
+	readBuf  []byte       // for reading from sockets
+	spareIn  resp.Spare
+	spareOut resp.Spare
 }
 
 // maxAccepts bounds the connections accepted per listener and turn. They cost as much as commands, and other clients wait for
@@ -32,58 +27,43 @@ const maxAccepts = 16
 // accept accepts the clients that wait at l.
 func (s *Server) accept(l *listen.Socket) {
 	for range maxAccepts {
-		fd, sa, err := poll.Accept(l.FD)
+		a, err := s.sockets.Kernel.Accept(l.FD, s.config.TCPKeepalive)
 		if err != nil {
 			if outOfFiles(err) {
 				s.listeners.Suspend(l, err)
 			}
 			return
 		}
-		c := s.newConn(fd)
-		c.unix = l.Unix
-		if l.Unix {
-			c.addr, c.laddr = l.Addr+":0", l.Addr+":0"
-		} else {
-			unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
-			if k := s.config.TCPKeepalive; k > 0 {
-				poll.SetKeepAlive(fd, k)
-			}
-			c.remote, c.addr = sockaddr(sa)
-			if local, err := unix.Getsockname(fd); err == nil {
-				_, c.laddr = sockaddr(local)
-			}
-		}
-		if l.TLS {
-			s.tls.begin(c)
-		}
-		if s.admit(c) {
-			if l.Sentinel {
-				c.flags |= asksSentinel
-				c.authed, c.in.Unauthenticated = true, true // nobody needs a password, and the limits are low
-			}
-			if err := s.sockets.poll.Add(fd); err != nil {
-				s.opts.Log.Warn("accept a client", "error", err)
-				s.clients.close(c)
-			}
-		}
+		s.serveSocket(a, l)
 	}
 }
 
-func sockaddr(sa unix.Sockaddr) (ip net.IP, text string) {
-	var port int
-	switch sa := sa.(type) {
-	case *unix.SockaddrInet4:
-		ip, port = net.IP(sa.Addr[:]), sa.Port
-	case *unix.SockaddrInet6:
-		ip, port = net.IP(sa.Addr[:]), sa.Port
-	default:
-		return nil, ""
+// serveSocket serves a client that l has accepted, unless admit refuses it.
+func (s *Server) serveSocket(a transport.Accepted, l *listen.Socket) {
+	c := s.newConn()
+	if c.unix = l.Unix; l.Unix {
+		a.Addr, a.LocalAddr = l.Addr+":0", l.Addr+":0"
 	}
-	ip = append(net.IP(nil), ip...)
-	if v4 := ip.To4(); v4 != nil {
-		ip = v4
+	c.remote, c.Addr, c.laddr = a.IP, a.Addr, a.LocalAddr
+	c.socket = s.sockets.New(a.FD)
+	c.transport, c.TLS = c.socket, l.TLS
+	if l.TLS {
+		c.socket.StartTLS(s.tls.active.Loaded().Listener, (*transportEvents)(c))
 	}
-	return ip, net.JoinHostPort(ip.String(), strconv.Itoa(port))
+	if !s.admit(c) {
+		return
+	}
+	if l.Sentinel {
+		c.flags |= asksSentinel
+		c.Anonymous, c.in.Unauthenticated = false, true // nobody needs a password, and the limits are low
+	}
+	if !l.TLS && c.socket.Offload() {
+		return
+	}
+	if err := s.sockets.Kernel.Add(a.FD); err != nil {
+		s.opts.Log.Warn("accept a client", "error", err)
+		s.clients.close(c)
+	}
 }
 
 const protectedModeText = "DENIED Redis is running in protected mode because protected mode is enabled and no password " +
@@ -104,17 +84,14 @@ func (s *Server) admit(c *conn) bool {
 	switch {
 	case s.isFull() && !s.tls.endOldestHandshake(handshakeHurry):
 		refuse = "ERR max number of clients reached"
-	case c.secure == nil && s.acl.isProtectedFrom(c): // with TLS it hears of it after the handshake
+	case !c.TLS && s.acl.isProtectedFrom(c): // with TLS it hears of it after the handshake
 		refuse = protectedModeText
 	}
 	if refuse != "" {
 		s.stats.RejectedConnections++
 		c.out.Error(refuse)
-		c.send(c.out.Buf)
-		if c.secure != nil {
-			s.tls.handshakes.abandon(c.secure.handshake)
-		}
-		c.closeSocket()
+		c.transport.Send(c.out.Buf)
+		c.transport.Close(true)
 		return false
 	}
 	s.stats.Connections++
@@ -131,16 +108,4 @@ func (s *Server) isFull() bool {
 // isProtectedFrom reports whether protected mode refuses the client.
 func (ac *accounts) isProtectedFrom(c *conn) bool {
 	return ac.config.ProtectedMode && ac.defaultUser.Open() && c.remote != nil && !c.remote.IsLoopback()
-}
-
-// admitSecure starts to serve a client whose handshake is complete.
-func (s *Server) admitSecure(c *conn) {
-	if s.acl.isProtectedFrom(c) {
-		s.stats.RejectedConnections++
-		c.out.Error(protectedModeText)
-		c.flags |= closeAfter
-		return
-	}
-	s.acl.logInByCertificate(c)
-	s.receive(c) // the client may have sent commands already
 }

@@ -18,7 +18,7 @@ const httpWarnings = 60_000
 func (s *Server) dropHTTP(c *conn) {
 	if s.httpWarning.Due(s.clock.Uptime, httpWarnings) {
 		s.opts.Log.Warn("possible SECURITY ATTACK detected: POST or Host: commands, as by a browser that is made to send "+
-			"commands. Connection aborted", "client", c.addr)
+			"commands. Connection aborted", "client", c.Addr)
 	}
 	s.clients.close(c)
 }

@@ -13,8 +13,8 @@ func (c *conn) describe() string {
 	s := c.s
 	used, free := c.in.Buffered()
 	multi, cmd := -1, "NULL"
-	if c.flags&inMulti != 0 {
-		multi = len(c.tx.queued)
+	if c.Tx.Open {
+		multi = len(c.Tx.Queued)
 	}
 	if c.last != nil {
 		cmd = c.last.FullName()
@@ -24,20 +24,20 @@ func (c *conn) describe() string {
 		resp = 3
 	}
 	redirect := int64(-1)
-	if c.tracking != nil {
-		redirect = int64(c.tracking.redirect)
+	if c.Tracking != nil {
+		redirect = int64(c.Tracking.Redirect)
 	}
 	sub, psub, ssub := 0, 0, 0
-	if c.subs != nil {
-		sub, psub, ssub = len(c.subs.channels), len(c.subs.patterns), len(c.subs.shards)
+	if c.Subs != nil {
+		sub, psub, ssub = len(c.Subs.Channels), len(c.Subs.Patterns), len(c.Subs.Shards)
 	}
 	omem := 0
 	if n := c.unsent(); n > keepOutput {
 		omem = n
 	}
 	user := "(superuser)"
-	if c.user != nil {
-		user = c.user.Name
+	if c.User != nil {
+		user = c.User.Name
 	}
 	obl, oll := c.unsent(), 0
 	if omem > 0 {
@@ -52,19 +52,23 @@ func (c *conn) describe() string {
 		"rbs=%d rbp=%d obl=%d oll=%d omem=%d "+
 		"tot-mem=%d events=%s cmd=%s user=%s "+
 		"redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.addr, c.laddr, c.fd, c.name,
+		c.id, c.Addr, c.laddr, c.socket.FD(), c.Name,
 		(s.clock.Uptime-c.created)/1000, (s.clock.Uptime-c.active)/1000, c.flagLetters(),
-		c.db.Index(), sub, psub, ssub, multi,
-		used, free, c.tx.bytes,
+		c.DB.Index(), sub, psub, ssub, multi,
+		used, free, c.Tx.Bytes,
 		cap(c.out.Buf), cap(c.out.Buf), obl, oll, omem,
 		c.memory(), c.eventLetters(), cmd, user,
-		redirect, resp, c.libName, c.libVer)
+		redirect, resp, c.LibName, c.LibVer)
 }
 
 // memory estimates the bytes that the client takes.
 func (c *conn) memory() int {
 	used, free := c.in.Buffered()
-	n := 1024 + used + free + cap(c.out.Buf) + c.tx.bytes + c.names
+	n := 1024 + used + free + c.socket.ReadAhead() + cap(c.out.Buf) + c.Tx.Memory() + c.names
+	// A transport does not report when it has sent less than keepOutput. What waits only for an I/O thread is not the client's doing.
+	if unsent := c.transport.Unsent(); unsent > keepOutput && !c.socket.Draining() {
+		n += unsent
+	}
 	if c.paused != nil {
 		n += c.kept
 	}
@@ -83,19 +87,19 @@ func (c *conn) flagLetters() string {
 		on     bool
 		letter byte
 	}{
-		{c.flags&monitoring != 0, 'O'},
+		{c.Monitoring, 'O'},
 		{c.isReplica(), 'S'},
-		{c.subs.count() > 0, 'P'},
-		{c.flags&inMulti != 0, 'x'},
+		{c.Subs.Count() > 0, 'P'},
+		{c.Tx.Open, 'x'},
 		{c.flags&(isBlocked|isPaused) != 0, 'b'},
-		{c.tracking != nil, 't'},
-		{c.tracking != nil && c.tracking.broken, 'R'},
-		{c.tracking != nil && c.tracking.bcast, 'B'},
-		{c.flags&dirtyCAS != 0, 'd'},
+		{c.Tracking != nil, 't'},
+		{c.Tracking != nil && c.Tracking.Broken, 'R'},
+		{c.Tracking != nil && c.Tracking.Bcast, 'B'},
+		{c.Tx.Conflict, 'd'},
 		{c.flags&closeAfter != 0, 'c'},
 		{c.unix, 'U'},
-		{c.flags&noEvict != 0, 'e'},
-		{c.flags&noTouch != 0, 'T'},
+		{c.NoEvict, 'e'},
+		{c.NoTouch, 'T'},
 	} {
 		if f.on {
 			b.WriteByte(f.letter)

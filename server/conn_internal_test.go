@@ -6,26 +6,39 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/resp"
 )
 
-type testSink chan string
+type testSink struct {
+	transport.None
+	got chan string
+}
 
-func (k testSink) replies(b []byte) { k <- string(b) }
-func (k testSink) closed()          { k <- "closed" }
+func (k testSink) Close(bool) { k.got <- "closed" }
+
+func (k testSink) Send(b []byte) (int, error) {
+	k.got <- string(b)
+	return len(b), nil
+}
 
 func TestInternalClient(t *testing.T) {
 	s := startServer(t, nil)
 	w := newWire(t, s.Dial())
 	w.do("ACL SETUSER job on ~job:* +@all")
-	sink := make(testSink, 100)
+	sink := testSink{got: make(chan string, 100)}
 	var c *conn
 	s.Do(func() { c = s.newInternalClient("job", s.acl.users["job"], sink) })
 	submit := func(lines ...string) {
 		s.Do(func() {
 			for _, line := range lines {
 				words, _ := resp.SplitWords([]byte(line))
-				s.clients.submit(c, words...)
+				c.in.Feed(appendCall(nil, words...))
+				c.in.Keep()
+			}
+			if c.flags&stopped == 0 {
+				s.clients.resumeLater(c)
 			}
 		})
 	}
@@ -33,9 +46,9 @@ func TestInternalClient(t *testing.T) {
 		t.Helper()
 		for got := ""; !regexp.MustCompile("(?s)^" + pattern + "$").MatchString(got); {
 			select {
-			case b := <-sink:
+			case b := <-sink.got:
 				got += strings.ReplaceAll(b, "\r\n", " ")
-			case <-time.After(20 * time.Second):
+			case <-time.After(testwait.Timeout):
 				t.Fatalf("got %q, want %s", got, pattern)
 			}
 		}
@@ -48,12 +61,11 @@ func TestInternalClient(t *testing.T) {
 	w.do("RPUSH job:q x")
 	expect(`\*2 \$5 job:q \$1 x :3 `)
 
-	// A command that is submitted while the client's script is preempted runs after it.
-	submit(`EVAL "while true do end" 0`)
+	// The command behind a preempted script runs after it.
+	submit(`EVAL "while true do end" 0`, "INCR job:n")
 	for preempted := false; !preempted; {
 		s.Do(func() { preempted = c.executing() })
 	}
-	submit("INCR job:n")
 	w.do("SCRIPT KILL")
 	expect(`-ERR Script killed.* :4 `)
 

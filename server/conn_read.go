@@ -4,23 +4,23 @@ package server
 
 import (
 	"io"
-	"syscall"
 
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
 )
 
 // readSize is how much is read from a socket at once.
-const readSize = 64 << 10
+const readSize = transport.ReadSize
 
-// readMany is the buffer size for each socket of a batch. The remainder of a longer pipeline is read in the next iteration.
-const readMany = 32 << 10
+// readMany is the buffer size for each socket of a batch.
+const readMany = transport.ShareSize
 
 // readBatch has the connections whose input has been read, and whose commands have not run yet. If a script of one of them is preempted,
 // the nested iteration serves the remaining ones.
 type readBatch struct {
 	conns     [16]*conn
-	transfers [16]poll.Transfer // of the same connections
+	transfers [16]poll.Transfer // of those that no I/O thread reads
 	next, end int
 }
 
@@ -31,41 +31,56 @@ func (s *Server) receiveMany(events []poll.Event) int {
 	h := &s.batch
 	n := min(len(events), len(h.conns))
 	h.next, h.end = 0, 0
-	if n < 2 || !s.sockets.poll.Many() {
+	if n < 2 || !s.sockets.readsMany() {
 		return n
 	}
 	share := func(i int) []byte { return s.sockets.readBuf[i*readMany:][:readMany] }
+	transfers := h.transfers[:0]
 	for i := range events[:n] {
 		ev := &events[i]
 		c := s.clients.at(ev.FD)
-		if !ev.Readable || c == nil || c.deaf() || !c.secure.batchable() || c.in.Pending() > 0 || s.busy.console.of(c) {
+		if !ev.Readable || c == nil || c.deaf() || c.in.Pending() > 0 || s.busy.console.of(c) {
 			continue
 		}
-		ev.Readable = false
-		h.conns[h.end] = c
-		buf := share(h.end)
-		if c.secure != nil {
-			buf = cipherSpace(buf)
+		if c.socket.Batchable() {
+			transfers = append(transfers, c.socket.BeginRead(share(h.end)))
+		} else if !c.socket.Offloaded() {
+			continue
 		}
-		h.transfers[h.end] = poll.Transfer{FD: ev.FD, Buf: buf}
+		ev.Readable, h.conns[h.end] = false, c
 		h.end++
 	}
-	s.sockets.poll.Receive(h.transfers[:h.end])
+	s.sockets.Kernel.Receive(transfers)
 	s.tickIfStale()
-	for i, t := range h.transfers[:h.end] {
-		c := h.conns[i]
-		if c.flags&closed != 0 {
-			continue
+	for i, c := range h.conns[:h.end] {
+		var n int
+		var err error
+		if c.socket.Offloaded() {
+			n, err = c.socket.Read(share(i))
+		} else {
+			n, err = c.socket.EndRead(&transfers[0], share(i))
+			transfers = transfers[1:]
 		}
-		if c.secure != nil {
-			c.secure.received(t)
-			t.N, t.Err = s.tls.decrypt(c, share(i))
-		}
-		if s.clients.received(c, t.N, t.Err) {
-			c.in.Feed(share(i)[:t.N])
+		if c.flags&closed == 0 && s.clients.received(c, n, err) {
+			c.feed(share(i), n)
 		}
 	}
+	if !s.env.Loading {
+		prefetchFirst(h.conns[:h.end])
+	}
 	return n
+}
+
+// readsMany reports whether reading a batch of sockets saves anything.
+func (k *sockets) readsMany() bool { return k.Threaded() || k.Kernel.Many() }
+
+// feed lends the parser the n bytes that were just read into buf.
+func (c *conn) feed(buf []byte, n int) {
+	if c.socket.Offloaded() {
+		c.in.FeedIndexed(buf[:n], c.socket.Index(buf[n:]))
+	} else {
+		c.in.Feed(buf[:n])
+	}
 }
 
 // serveBatch runs the commands that receiveMany has read.
@@ -89,7 +104,7 @@ func (c *conn) deaf() bool {
 func (s *Server) receive(c *conn) {
 	if c.inputPaused { // the poller reports a failed socket even if it is not watched for input
 		c.inputPaused = false
-		s.clients.watchSocket(c)
+		c.watch()
 	}
 	switch {
 	case c.flags&(closed|hungUp) != 0: // by the same event, which said that it could be written to as well
@@ -104,12 +119,12 @@ func (s *Server) receiveNow(c *conn) {
 	if c.deaf() {
 		return
 	}
-	buf, own := s.sockets.readBuf[:readSize], c.in.Pending() > 0 && c.secure == nil
+	buf, own := s.sockets.readBuf[:readSize], c.in.Pending() > 0 && (!c.socket.Secure() || c.socket.Offloaded())
 	if own {
 		buf = c.in.Space(readSize / 4)
 		buf = buf[:min(len(buf), largeCommand)] // others wait meanwhile
 	}
-	n, err := s.read(c, buf)
+	n, err := c.socket.Read(buf)
 	if !s.clients.received(c, n, err) {
 		return
 	}
@@ -117,7 +132,7 @@ func (s *Server) receiveNow(c *conn) {
 		c.in.Filled(n)
 		c.flags |= isSlow // until its command has come: others need not wait for a long one to arrive
 	} else {
-		c.in.Feed(buf[:n])
+		c.feed(buf, n)
 	}
 	s.tickIfStale()
 	s.process(c)
@@ -127,19 +142,18 @@ func (s *Server) receiveNow(c *conn) {
 // ended.
 func (l *clients) received(c *conn, n int, err error) bool {
 	switch {
-	case err == syscall.EAGAIN || err == syscall.EINTR:
+	case err != nil && transport.WouldBlock(err):
 		return false
 	case n <= 0 && (err == nil || err == io.EOF) && c.awaitsOnlyCommit():
 		c.inputDone = true
 		c.flags |= closeAfter
-		l.watchSocket(c)
+		c.watch()
 		return false
 	case n <= 0:
 		l.hangUp(c)
 		return false
 	}
 	c.received += uint64(n)
-	l.stats.BytesIn += uint64(n)
 	c.active = l.clock.Uptime
 	return true
 }
@@ -150,8 +164,11 @@ const halfClosedTimeout = 1000
 
 // awaitsOnlyCommit reports whether all commands of c have run, and their replies are held or just released. Redis would have sent them
 // before it saw the end of the input, so clients such as `nc -N` and ioredis expect them.
-func (c *conn) awaitsOnlyCommit() bool {
-	return c.sent < len(c.out.Buf) && !c.inputDone && c.in.Pending() == 0 && c.paused == nil && c.class() == config.ClassNormal &&
+func (c *conn) awaitsOnlyCommit() bool { return c.sent < len(c.out.Buf) && c.finished() }
+
+// finished reports whether an ordinary client has no command left to run, and has been reading its replies.
+func (c *conn) finished() bool {
+	return !c.inputDone && (c.in.Pending() == 0 || c.flags&closeAfter != 0) && c.paused == nil && c.class() == config.ClassNormal &&
 		c.flags&(isBlocked|isPaused|isResumed|isLagging|wantWrite) == 0
 }
 
@@ -181,8 +198,8 @@ func (s *Server) receiveLarge(c *conn) {
 
 // drain reads what a client that has gone has left in its socket. A failed write can report the disconnect first.
 func (c *conn) drain() {
-	for c.secure == nil && !c.executing() {
-		n, _ := poll.Read(c.fd, c.in.Space(readSize))
+	for !c.socket.Secure() && !c.executing() {
+		n, _ := c.socket.Read(c.in.Space(readSize))
 		if n <= 0 {
 			return
 		}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/rest"
+	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/logs"
 )
@@ -23,6 +25,7 @@ type clients struct {
 	stats   *stats.Counters
 	sockets *sockets
 	running *running
+	http    *rest.Budget
 	onClose func(*conn) // releases what other subsystems hold for the connection
 
 	memory       int64 // bytes of all their buffers
@@ -30,12 +33,14 @@ type clients struct {
 	lastEviction int64 // uptime at which maxmemory-clients last closed one
 
 	all      []*conn
+	standIns []*conn // the proxied clients for which this node holds much: see countStandIns
 	byID     map[uint64]*conn
 	byFD     []*conn
 	lastID   uint64
 	dirty    []*conn // with output to be sent
 	resumed  []*conn // whose buffered commands may run again: see sched.go
 	next     int     // the first in resumed that has not been taken from it in this turn
+	sending  []*conn // scratch for sendMany
 	closing  []*conn // closed in this turn
 	shared   int     // how many of all have conn.shared
 	cronLast int     // the index in all of the client that cron has looked at last
@@ -48,11 +53,11 @@ func (l *clients) add(c *conn) {
 	if c.shared {
 		l.shared++
 	}
-	if c.fd >= 0 {
-		for len(l.byFD) <= c.fd {
+	if fd := c.socket.FD(); fd >= 0 {
+		for len(l.byFD) <= fd {
 			l.byFD = append(l.byFD, nil)
 		}
-		l.byFD[c.fd] = c
+		l.byFD[fd] = c
 	}
 }
 
@@ -78,12 +83,16 @@ func (l *clients) close(c *conn) {
 	if c.flags&closed != 0 {
 		return
 	}
+	if c.proxied != nil {
+		c.flags |= closed
+		l.uncount(c)
+		c.transport.Close(true)
+		return
+	}
 	l.logEvent("client disconnected", c)
 	l.onClose(c)
 	c.flags |= closed
-	l.memory -= int64(c.counted)
-	l.awaited -= int64(c.awaited)
-	c.counted, c.awaited = 0, 0
+	l.uncount(c)
 	last := len(l.all) - 1
 	l.all[c.index] = l.all[last]
 	l.all[c.index].index = c.index
@@ -93,13 +102,13 @@ func (l *clients) close(c *conn) {
 	if c.shared {
 		l.shared--
 	}
-	if c.fd >= 0 {
-		l.byFD[c.fd] = nil
-		l.sockets.poll.Remove(c.fd)
+	if c.socket != nil {
+		l.byFD[c.socket.FD()] = nil
+		c.socket.Unwatch()
 		l.closing = append(l.closing, c)
 		return
 	}
-	c.closeSocket()
+	c.transport.Close(c.flags&closeAfter == 0)
 }
 
 // kill closes c. If c is the caller itself, it gets its reply first.
@@ -122,9 +131,10 @@ func (l *clients) hangUp(c *conn) {
 		l.close(c)
 		return
 	}
-	c.flags = c.flags&^isLagging | hungUp | wantWrite | replyOff // nothing is sent any more
-	if c.fd >= 0 {
-		l.sockets.poll.Remove(c.fd) // it would be ready for ever
+	c.flags = c.flags&^isLagging | hungUp | wantWrite // nothing is sent any more
+	c.Replies |= session.RepliesOff
+	if c.socket != nil {
+		c.socket.Unwatch() // it would be ready for ever
 		c.drain()
 	}
 	c.takeBack(c.sent)
@@ -136,18 +146,16 @@ func (l *clients) logEvent(what string, c *conn) {
 	l.log.Log(context.Background(), logs.Verbose, what, "client", c)
 }
 
-// watchSocket tells the poller what c waits for. It does not know clients that have gone.
-func (l *clients) watchSocket(c *conn) {
-	if c.flags&(hungUp|closed) == 0 {
-		l.sockets.poll.Set(c.fd, c.flags&isBulk == 0 && !c.inputDone && !c.inputPaused, c.flags&wantWrite != 0)
-	}
+// watch tells the transport what c waits for.
+func (c *conn) watch() {
+	c.transport.Watch(c.flags&isBulk == 0 && !c.inputDone && !c.inputPaused, c.flags&wantWrite != 0)
 }
 
 // unauthQueryBuffer is how much an unauthenticated client may send without a complete command.
 const unauthQueryBuffer = 1 << 20
 
 func (l *clients) checkQueryBuffer(c *conn) {
-	if n := c.in.Pending(); n > l.config.ClientQueryBufferLimit || n > unauthQueryBuffer && !c.authed {
+	if n := c.in.Pending(); n > l.config.ClientQueryBufferLimit || n > unauthQueryBuffer && c.Anonymous {
 		l.log.Warn("closing client that reached max query buffer length", "client", c)
 		l.stats.QueryBufferDisconnects++
 		l.close(c)
@@ -165,6 +173,17 @@ func (l *clients) recount(c *conn) {
 	l.memory += int64(n - c.counted)
 	l.awaited += int64(awaited - c.awaited)
 	c.counted, c.awaited = n, awaited
+	if c.awaitsResponse() {
+		l.http.Resize(&c.charged, c, len(c.out.Buf)-c.sent) // outputRoom has left the room for it
+	}
+}
+
+// uncount takes c's buffers out of the sums.
+func (l *clients) uncount(c *conn) {
+	l.memory -= int64(c.counted)
+	l.awaited -= int64(c.awaited)
+	c.counted, c.awaited = 0, 0
+	l.http.Resize(&c.charged, c, 0)
 }
 
 // evict closes clients, the largest first, until all together take no more than maxmemory-clients. What they have begun
@@ -176,6 +195,9 @@ func (l *clients) evict() {
 		limit = int64(l.config.MaxMemory) / 100 * -limit
 	}
 	fits := func() bool { return limit == 0 || l.memory+l.awaited <= limit }
+	if l.sockets.Threaded() && !fits() {
+		l.drainLarge(fits)
+	}
 	for !fits() {
 		list := l.largest()
 		if len(list) == 0 {
@@ -196,8 +218,8 @@ func (l *clients) evict() {
 // largest returns the clients that are at least half as large as the largest one, the newest first.
 func (l *clients) largest() (list []*conn) {
 	largest := 0
-	for _, c := range l.all {
-		if c.flags&noEvict != 0 || c == l.running.client {
+	for _, c := range slices.Concat(l.all, l.standIns) {
+		if c.NoEvict || c.flags&closed != 0 || c == l.running.client {
 			continue
 		}
 		switch size := bits.Len(uint(c.counted + c.awaited)); {
@@ -223,7 +245,7 @@ func (l *clients) cron() {
 		l.cronLast = (l.cronLast + 1) % len(l.all)
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
-		listens := c.flags&(isBlocked|monitoring|isPreempted|link) != 0 || c.subs.count() > 0 || c.internal != nil || c.isReplica()
+		listens := c.flags&(isBlocked|isPreempted|link|neverIdle) != 0 || c.Monitoring || c.Subs.Count() > 0 || c.isReplica()
 		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens || c.inputDone && idle > halfClosedTimeout {
 			l.logEvent("closing idle client", c)
 			l.close(c)

@@ -17,11 +17,13 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
+	"github.com/evald/evald/server/internal/transport"
 )
 
 // restPort is what the loop has for HTTP requests. A node without a gateway still serves those of other nodes.
 type restPort struct {
 	gateway *rest.Gateway // nil: rest-port is 0
+	budget  rest.Budget
 	closed  chan struct{} // the loop serves no more clients
 	uses    map[*command.Spec]restUse
 }
@@ -54,18 +56,34 @@ func (p *restPort) findCommands(table *command.Table) {
 
 func (s *Server) openREST() (err error) {
 	c := &s.config.REST
-	if c.Port == 0 {
+	if s.rest.budget.Max = c.MaxMemory; c.Port == 0 {
 		return nil
 	}
 	o := rest.Options{Port: c.Port, Bind: strings.Fields(c.Bind), Log: s.opts.Log, Node: (*restNode)(s),
-		MaxBody: c.MaxBody, MaxCommands: c.MaxCommands, MaxRequests: c.MaxRequests, MaxMemory: c.MaxMemory}
+		MaxBody: c.MaxBody, MaxCommands: c.MaxCommands, MaxRequests: c.MaxRequests, Memory: &s.rest.budget}
 	if c.TLS {
 		o.TLS = s.tls.active.Site()
 	}
+	o.Barrier = s.settingsBarrier()
 	s.rest.closed = make(chan struct{})
 	s.rest.gateway, err = rest.Listen(o)
 	return err
 }
+
+// countHTTP adds the traffic of the HTTP port to the network counters. It must precede each use of them.
+func (s *Server) countHTTP() {
+	if g := s.rest.gateway; g != nil {
+		in, out := g.TakeTraffic()
+		s.stats.BytesIn += in
+		s.stats.BytesOut += out
+	}
+}
+
+// awaitsResponse reports whether the output of c becomes an HTTP response. That is complete before it is sent, unlike a stream of events.
+func (c *conn) awaitsResponse() bool { return c.request != nil && c.request.Queued != rest.Subscribe }
+
+// GiveWay implements rest.Holder.
+func (c *conn) GiveWay() { c.s.inbox.post(func() { c.s.clients.close(c) }) }
 
 // close follows the closing of all clients.
 func (p *restPort) close() {
@@ -102,7 +120,7 @@ func (ac *accounts) userOfToken(token string) (user *acl.User, name string) {
 // revokeTokens closes the subscriptions and blocked requests of u whose token is no longer valid.
 func (ac *accounts) revokeTokens(u *acl.User) {
 	for _, c := range slices.Clone(ac.clients.all) {
-		if c.user == u && c.request != nil && (c.request.Queued == rest.Subscribe || c.wait != nil && len(c.wait.keys) > 0) {
+		if c.User == u && c.request != nil && (c.request.Queued == rest.Subscribe || c.wait != nil && len(c.wait.keys) > 0) {
 			if now, _ := ac.userOfToken(c.request.Token); now != u {
 				ac.clients.kill(c, ac.running.client)
 			}
@@ -113,8 +131,9 @@ func (ac *accounts) revokeTokens(u *acl.User) {
 // beginRequest makes c the client of a request, or ends it with a refusal.
 func (c *conn) beginRequest(r *rest.Client) {
 	s := c.s
-	c.request, c.addr, c.laddr, c.forwarded = r, r.Addr, r.LocalAddr, false
-	c.flags &^= fromNode | knowsCluster
+	c.request, c.Addr, c.laddr, c.forwarded = r, r.Addr, r.LocalAddr, false
+	c.flags &^= fromNode
+	c.KnowsCluster = false
 	c.remote = net.IPv4zero // never local: the loopback address may be that of a reverse proxy
 	if addr, err := netip.ParseAddrPort(r.Addr); err == nil && !addr.Addr().IsLoopback() {
 		c.remote = addr.Addr().AsSlice()
@@ -142,6 +161,24 @@ func (c *conn) endRequest(kind byte, line string) {
 	c.s.clients.wrote(c)
 }
 
+// markServerError gives a request the status 503 if the reply at offset from says that the server is unavailable. The caller knows that
+// no script has worded that reply.
+func (c *conn) markServerError(from int) {
+	if c.request == nil || c.request.Queued != rest.Single || from >= len(c.out.Buf) {
+		return
+	}
+	if reply := c.out.Buf[from:]; reply[0] == '-' && rest.Unavailable(string(reply[1:])) {
+		reply[0] = rest.ServerError
+	}
+}
+
+// unmarkError turns what reject has written at offset from into an ordinary error reply, which has the status 400.
+func (c *conn) unmarkError(from int) {
+	if c.request != nil && from < len(c.out.Buf) {
+		c.out.Buf[from] = '-'
+	}
+}
+
 // redirectRequest ends the client of a request if another node must run its command. err is the result of command.Check.
 func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 	s, shard := c.s, 0
@@ -152,7 +189,7 @@ func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 	case err == errRelay && s.member.leader() != nil && s.member.view.Leader != s.member.view.Self:
 	case err != nil && strings.HasPrefix(err.Error(), "MOVED "):
 		slot, _ := strconv.Atoi(strings.Fields(err.Error())[1])
-		if queued := s.router.slotOfAll(c.tx.queued); queued != noSlot && queued != slot { // no shard would accept the transaction
+		if queued := s.router.slotOfAll(c.Tx.Queued); queued != noSlot && queued != slot { // no shard would accept the transaction
 			c.endRequest(rest.Refusal, errCrossSlot.Error())
 			return true
 		}
@@ -160,7 +197,7 @@ func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 			shard = int(s.shards.Network().Topology().Owner[slot])
 		}
 	case err == nil && shard != 0 && c.slot == noSlot &&
-		(x.Spec == s.specs.exec && c.tx.scripts() || s.rest.uses[x.Spec] == runsScript && c.flags&inMulti == 0):
+		(x.Spec == s.specs.exec && c.Tx.HasScript() || s.rest.uses[x.Spec] == runsScript && !c.Tx.Open):
 		shard = 0
 	default:
 		return false
@@ -173,7 +210,7 @@ func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 func (c *conn) refuseInRequest(spec *command.Spec) error {
 	s, queued := c.s, c.request.Queued
 	switch use := s.rest.uses[spec]; {
-	case spec == s.specs.multi && queued >= 0 && c.flags&inMulti == 0, spec == s.specs.exec && queued == len(c.tx.queued):
+	case spec == s.specs.multi && queued >= 0 && !c.Tx.Open, spec == s.specs.exec && queued == len(c.Tx.Queued):
 	case use == keepsState:
 		return command.Error("ERR '" + spec.FullName() + "' is not available over HTTP, because a request keeps no connection state")
 	case use == subscribes && queued != rest.Subscribe:
@@ -187,30 +224,42 @@ func (c *conn) refuseInRequest(spec *command.Spec) error {
 // restNode implements rest.Node.
 type restNode Server
 
-// A localRequest is the replySink of a request on the node that has received it.
+// A localRequest is the transport of a request on the node that has received it.
 type localRequest struct {
+	transport.None
 	rest.Client
-	conn *conn
-	out  *rest.Buffer
-	done chan struct{}
+	conn  *conn
+	out   *rest.Buffer
+	done  chan struct{}
+	user  string // of the token, if that is valid
+	valid bool
 }
 
-func (r *localRequest) closed() { close(r.done) }
+func (r *localRequest) Close(bool) {
+	if r.conn.out.Refused {
+		r.out.Overflow()
+	}
+	close(r.done)
+}
 
-func (r *localRequest) replies(b []byte) {
+func (r *localRequest) Send(b []byte) (int, error) {
+	r.conn.s.rest.budget.Resize(&r.conn.charged, r.conn, 0) // the response takes it over
 	if _, err := r.out.Write(b); err != nil {
 		r.conn.flags |= closeAfter
 	}
+	return len(b), nil
 }
 
-func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte, out *rest.Buffer) {
+func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte, out *rest.Buffer) (user string, valid bool) {
 	s, r := (*Server)(n), &localRequest{Client: client, out: out, done: make(chan struct{})}
 	s.inbox.post(func() {
-		c := s.newConn(-1)
-		r.conn, c.internal, c.shared = c, &internalClient{sink: r}, true
+		c := s.newConn()
+		r.conn, c.transport, c.shared, c.flags = c, r, true, neverIdle
 		c.in.Feed(commands)
+		c.received = uint64(len(commands))
 		s.clients.add(c)
 		c.beginRequest(&r.Client)
+		r.user, r.valid = c.User.Name, c.flags&closeAfter == 0
 		if s.busy.depth > 0 { // no client is resumed now, but this one must get BUSY, or kill the script
 			s.process(c)
 		} else {
@@ -220,20 +269,16 @@ func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte,
 	for cancelled := ctx.Done(); ; cancelled = nil {
 		select {
 		case <-r.done:
-			return
+			return r.user, r.valid
 		case <-s.rest.closed:
-			return
+			return "", false
 		case <-cancelled:
 			s.inbox.post(func() { s.clients.close(r.conn) })
 		}
 	}
 }
 
-func (n *restNode) DialSelf() net.Conn {
-	near, far := net.Pipe()
-	go (*Server)(n).peers.acceptNode(far)
-	return near
-}
+func (n *restNode) DialSelf() net.Conn { return n.peers.dialSelf() }
 
 // Dial follows a redirect of the loop, which has therefore opened the store.
 func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error) {

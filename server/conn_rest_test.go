@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,11 +39,15 @@ func newRESTClient(t *testing.T, port string) restClient {
 	return c
 }
 
+// fewRequests is a rest-max-requests whose connections fit into a limit of 1,024 open files.
+const fewRequests = "64"
+
 // startREST returns a client of the user app, and a connection of the default user.
 func startREST(t *testing.T, config map[string]string) (restClient, *wire, *logBuffer) {
 	port, log := proctest.FreePort(t), new(logBuffer)
 	s := startServer(t, func(o *Options) {
 		o.Config["rest-port"], o.Config["loglevel"], o.Log = port, "debug", logs.New(log)
+		o.Config["rest-max-requests"] = fewRequests
 		maps.Copy(o.Config, config)
 	})
 	w := newWire(t, s.Dial())
@@ -135,6 +140,99 @@ func TestRESTFormat(t *testing.T) {
 	c.starts("/set/long", long, "200 ")
 	c.starts("/get/long", "", `200 {"result":`+string(quoted)+"}")
 	c.with("Upstash-Encoding", "base64").starts("/get/long", "", `200 {"result":"`+base64.StdEncoding.EncodeToString([]byte(long))+`"}`)
+}
+
+// rawPath sends a path as it is. net/http would escape it again.
+func (c restClient) rawPath(path string) (*http.Response, error) {
+	r, _ := http.NewRequestWithContext(c.t.Context(), http.MethodGet, c.url, nil)
+	r.URL.Opaque = path
+	r.Header.Set("Authorization", "Bearer "+c.token)
+	return c.http.Do(r)
+}
+
+// Clients such as curl and fetch leave some characters unescaped. Only a literal slash separates arguments.
+func TestRESTPathSegments(t *testing.T) {
+	c, w, _ := startREST(t, nil)
+	get := func(path, want string) {
+		t.Helper()
+		if got := responseText(c.rawPath(path)); !strings.HasPrefix(got, want) {
+			t.Errorf("GET %s = %s, want %s", path, got, want)
+		}
+	}
+	w.expect("MSET {acme}:docs 1 orders 1 {acme}:docs/orders 1", "OK")
+	get("/del/{acme}:docs%2Forders", `200 {"result":1}`)
+	w.expect("EXISTS {acme}:docs orders", "2")
+
+	texts := []string{"é", "😀", "..", "."}
+	for b := '!'; b <= '~'; b++ {
+		if !strings.ContainsRune("%/?", b) {
+			texts = append(texts, string(b))
+		}
+	}
+	for _, text := range texts {
+		get("/echo/"+text+"%2F%252F%20%2f", fmt.Sprintf(`200 {"result":%q}`, text+"/%2F /"))
+	}
+	get("/rpush/{l}/.././/a%2Fb?{c}%2Fd%26e=f%3Dg", `200 {"result":6}`) // the path is not cleaned
+	get("/lrange/{l}/0/-1", `200 {"result":["..",".","","a/b","{c}/d&e","f=g"]}`)
+	get("/echo%2F{a}", `400 {"error":"ERR unknown command`)
+	get("/echo/{a}%2", "400 ")
+
+	for _, verb := range []string{"subscribe", "psubscribe"} {
+		r, err := c.rawPath("/" + verb + "/{a}%2Fé")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := bufio.NewReader(r.Body).ReadString('\n'); got != "data: "+verb+",{a}/é,1\n" {
+			t.Errorf("first event = %q, want a %s to {a}/é", got, verb)
+		}
+		r.Body.Close()
+	}
+}
+
+// wantOwnErrorsGet400 runs code that writes, and then fails with an error that the server also uses. w is connected to the leader.
+func wantOwnErrorsGet400(c restClient, w *wire) {
+	c.t.Helper()
+	const fail = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])"
+	w.load("#!lua name=own\nredis.register_function('own', function(KEYS, ARGV) " + fail + " end)")
+	codes := []string{"TRYAGAIN", "LOADING", "CLUSTERDOWN", "MASTERDOWN", "UNCONFIRMED", "WRONGPASS", "BUSY", "NOAUTH"}
+	for _, code := range codes {
+		want := `400 {"error":"` + code + ` mine"}`
+		c.starts("/fcall/own/1/runs/"+code+"%20mine", "", want)
+		c.starts("/", `["EVAL","`+fail+`",1,"runs","`+code+` mine"]`, want)
+		c.with("Upstash-Response-Format", "resp2").starts("/fcall/own/1/runs/"+code+"%20mine", "", "400 -"+code+" mine\r\n")
+		c.starts("/multi-exec", `[["FCALL","own",1,"runs","`+code+` mine"]]`, `200 [{"error":"`+code+` mine"}]`)
+	}
+	c.starts("/get/runs", "", fmt.Sprintf(`200 {"result":"%d"}`, 4*len(codes)))
+}
+
+func TestRESTStatusOfAScriptsError(t *testing.T) {
+	c, w, _ := startREST(t, nil)
+	wantOwnErrorsGet400(c, w)
+	for range 2 { // the second is the stored reply
+		c.starts("/fcall/own@id/1/once/TRYAGAIN%20mine", "", `400 {"error":"TRYAGAIN mine"}`)
+	}
+
+	w.load("#!lua name=veto\nredis.register_trigger{name='veto', prefix='v:', callback=function(e) " +
+		"return redis.error_reply(e.key:sub(3) .. ' mine') end}")
+	for _, code := range []string{"TRYAGAIN", "WRONGPASS"} {
+		c.starts("/set/v:"+code+"/1", "", `400 {"error":"`+code+" mine")
+		c.starts("/multi-exec", `[["SET","v:`+code+`",1]]`, `400 {"error":"`+code+" mine")
+	}
+}
+
+func TestRESTStatusOfARefusal(t *testing.T) {
+	c, w, _ := startREST(t, map[string]string{"replica-serve-stale-data": "no"})
+	primary, err := net.Listen("tcp", "127.0.0.1:0") // it never answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer primary.Close()
+	w.expect("REPLICAOF "+strings.Replace(primary.Addr().String(), ":", " ", 1), "OK")
+	c.starts("/get/k", "", `503 {"error":"MASTERDOWN`)
+	c.with("Upstash-Response-Format", "resp2").starts("/get/k", "", "503 -MASTERDOWN")
+	c.starts("/multi-exec", `[["GET","k"]]`, `503 {"error":"MASTERDOWN`)
+	c.starts("/pipeline", `[["GET","k"],["GET","k"]]`, `200 [{"error":"MASTERDOWN`)
+	c.with("Upstash-Response-Format", "resp2").starts("/nope", "", "400 -ERR unknown command")
 }
 
 func TestRESTRunsNothingOfABadRequest(t *testing.T) {
@@ -273,7 +371,7 @@ func TestRESTOverTLS(t *testing.T) {
 func TestRESTOnAFollower(t *testing.T) {
 	var nodes []restClient
 	cluster := newFakeCluster(t, 3, func(o *Options) {
-		o.Config["rest-port"] = proctest.FreePort(t)
+		o.Config["rest-port"], o.Config["rest-max-requests"] = proctest.FreePort(t), fewRequests
 		nodes = append(nodes, newRESTClient(t, o.Config["rest-port"]))
 	})
 	w, c := cluster.dial(0), nodes[2]
@@ -284,18 +382,21 @@ func TestRESTOnAFollower(t *testing.T) {
 	c.starts("/multi-exec", `[["INCR","a"],["INCR","b"]]`, `200 [{"result":2},{"result":2}]`)
 	c.starts("/", `["EVAL","redis.call('INCR','a') return redis.error_reply('MOVED 0 127.0.0.1:1')",0]`, `400 {"error":"MOVED`)
 	c.starts("/get/a", "", `200 {"result":"3"}`) // a script cannot make its call run again
+	wantOwnErrorsGet400(c, w)
 
 	next := c.events("/subscribe/c")
 	next("data: subscribe,c,1")
 
 	// A reply waits for its commit. If that never comes, the command is not sent again.
 	cluster.hold()
-	for len(cluster.proposed) > 0 {
-		<-cluster.proposed
-	}
 	lost := make(chan string)
 	go func() { lost <- c.post("/incr/a", "") }()
-	<-cluster.proposed
+	leader := cluster.running(0)
+	leader.await(t, "the proposal", func() bool {
+		return slices.ContainsFunc(leader.gate.held, func(c *conn) bool {
+			return c.last != nil && c.last.Name == "incr" && c.saw <= leader.commits.newest
+		})
+	})
 	cluster.elect(1)
 	if got := <-lost; !strings.HasPrefix(got, `503 {"error":"UNCONFIRMED`) {
 		t.Errorf("a write that was not committed: %s", got)
@@ -309,7 +410,7 @@ func TestRESTOnAFollower(t *testing.T) {
 
 func TestRESTPortIsFreedAndRefusedIfTaken(t *testing.T) {
 	port := proctest.FreePort(t)
-	o := Options{Addr: "none", Dir: t.TempDir(), Config: map[string]string{"rest-port": port}}
+	o := Options{Addr: "none", Dir: t.TempDir(), Config: map[string]string{"rest-port": port, "rest-max-requests": fewRequests}}
 	s := startServer(t, func(own *Options) { own.Config = o.Config })
 	if _, err := New(o); err == nil || !strings.Contains(err.Error(), "rest-port") {
 		t.Errorf("a second server on the port: %v", err)

@@ -86,7 +86,10 @@ func (t *sentinelPort) announceMaster(old, now *cluster.Node) {
 	})
 }
 
-const errSentinelPause command.Error = "ERR CLIENT PAUSE is not supported on the Sentinel port"
+const (
+	errSentinelPause command.Error = "ERR CLIENT PAUSE is not supported on the Sentinel port"
+	errNoMasterYet   command.Error = "IDONTKNOW this node has not heard of a leader yet: ask another Sentinel"
+)
 
 // connectionCommands selects from the server's commands those that Redis's Sentinel answers too.
 func (t *sentinelPort) connectionCommands(client, connection []command.Spec, acl command.Spec) []command.Spec {
@@ -120,7 +123,7 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 	}
 	if err == nil {
 		c.last = spec
-		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.db, c, spec, args, &c.out, command.FromClient
+		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, args, &c.out, command.FromClient
 		err = t.permit(x, c)
 	}
 	if err != nil {
@@ -132,7 +135,7 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 	defer func() { x.Env.Table = all }()
 	command.Call(x) // it touches no key
 	c.forgetCaching(spec)
-	c.authed = true
+	c.Anonymous = false
 }
 
 // permit applies the user's permissions to CLIENT, COMMAND and ACL. A client that has not logged in may run those that concern only
@@ -140,6 +143,10 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
 	spec := x.Spec
 	switch spec.FullName() {
+	case "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters", "sentinel|replicas", "sentinel|slaves":
+		if c.s.member.mayMislead(c) {
+			return errNoMasterYet
+		}
 	case "client|getname", "client|id", "client|setinfo", "client|setname":
 		return nil
 	}
@@ -150,7 +157,7 @@ func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
 	if family.Name != "client" && family.Name != "command" && family.Name != "acl" {
 		return nil
 	}
-	if loggedIn := !c.in.Unauthenticated || c.user.Open(); !loggedIn {
+	if loggedIn := !c.in.Unauthenticated || c.User.Open(); !loggedIn {
 		if spec.Flags&command.Admin != 0 {
 			return command.ErrNoAuth
 		}

@@ -17,21 +17,17 @@ import (
 	"github.com/evald/evald/server/internal/stats"
 )
 
-// encryption is what the server has for TLS. conn_tls.go has the connections, conn_tls_handshake.go how they begin.
+// encryption is what the server has for TLS. Package transport has the connections.
 type encryption struct {
-	config      *config.Table
-	clock       *clock.Clock
-	log         *slog.Logger
-	stats       *stats.Counters
-	sockets     *sockets
-	clients     *clients
-	inbox       *inbox
-	established func(*conn) // called when a handshake has succeeded
-	receive     func(*conn) // reads from the connection again
-	listeners   *listen.Set
+	config    *config.Table
+	clock     *clock.Clock
+	log       *slog.Logger
+	stats     *stats.Counters
+	sockets   *sockets
+	clients   *clients
+	listeners *listen.Set
 
 	active                        *certs.InForce
-	handshakes                    handshakes
 	failureWarning, expiryWarning clock.Limiter
 	expiryOf                      *certs.Loaded // the certificates to which expiryWarning applies
 }
@@ -61,7 +57,7 @@ func (s *Server) ReloadCertificates() {
 // apply reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
 // certificates stay in force.
 func (e *encryption) apply() error {
-	if e.sockets.poll == nil {
+	if e.sockets.Kernel == nil {
 		return nil // New calls loadCertificates once, when it knows every value
 	}
 	if err := e.loadCertificates(); err != nil {
@@ -76,16 +72,14 @@ func (e *encryption) loadCertificates() error {
 		return nil
 	}
 	loaded, err := e.config.TLS.Load()
+	if err == nil {
+		err = loaded.CanReplace(e.active.Loaded())
+	}
 	if err != nil {
 		return err
 	}
-	e.allocate()
 	e.active.Set(loaded)
 	return nil
-}
-
-// allocate makes the buffers, which a server without TLS does not need.
-func (e *encryption) allocate() {
 }
 
 // firstWord returns the parameter with which an error of loadCertificates begins.
@@ -114,7 +108,7 @@ func (e *encryption) watchCertificates() {
 
 // logInByCertificate makes c the user whom its certificate names, if tls-auth-clients-user asks for that.
 func (ac *accounts) logInByCertificate(c *conn) {
-	peer := c.secure.tls.ConnectionState().PeerCertificates
+	peer := c.socket.State().PeerCertificates
 	if ac.config.TLS.AuthUser == "off" || len(peer) == 0 {
 		return
 	}
@@ -143,11 +137,11 @@ func (e *encryption) info(b *strings.Builder) {
 	}
 	secured := 0
 	for _, c := range e.clients.all {
-		if c.secure.established() {
+		if c.socket.Secured() {
 			secured++
 		}
 	}
-	info.Fields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
+	info.Fields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.sockets.Handshakes.Len(),
 		"tls_failed_handshakes", e.stats.FailedHandshakes)
 	e.writeCertificates(b, "server", loaded.Server)
 	e.writeCertificates(b, "client", cmp.Or(loaded.Client, loaded.Server))

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +22,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // startTLS runs a server with a port for TLS, and returns the port's address.
@@ -77,14 +80,19 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestTLSAllocs: for a command by TLS, crypto/tls allocates 24 bytes whenever it looks for a record, twice here and once in the
-// client. Nothing else is allocated.
+// TestTLSAllocs: for a command by TLS, crypto/tls allocates 24 bytes whenever it looks for a record, which it does twice.
+// The loop allocates nothing else.
 func TestTLSAllocs(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the race detector, which runs with -short, makes sync.Pool forget buffers of crypto/tls")
+		t.Skip("not applicable: the race detector, which runs with -short, makes sync.Pool forget buffers of crypto/tls")
 	}
+	t.Run("on the loop", func(t *testing.T) { checkTLSAllocs(t, "1", 2) })
+	t.Run("on a thread", func(t *testing.T) { checkTLSAllocs(t, "2", 0) })
+}
+
+func checkTLSAllocs(t *testing.T, threads string, each int64) {
 	a := certtest.New(t)
-	_, addr := startTLS(t, a, nil)
+	s, addr := startTLS(t, a, func(o *Options) { o.Config["io-threads"] = threads })
 	w := dialTLS(t, addr, a.Client("client"))
 	w.do("SET k v")
 	request, reply := []byte("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"), make([]byte, len("$1\r\nv\r\n"))
@@ -95,13 +103,37 @@ func TestTLSAllocs(t *testing.T) {
 		}
 	}
 	turn()
-	n := testing.AllocsPerRun(2000, turn)
-	for try := 0; n > 3 && try < 5; try++ { // the count includes what other goroutines do after a start
-		n = testing.AllocsPerRun(2000, turn)
+	// The profile counts a block of up to 16 tiny objects as one allocation, so the allowance for rare events stays below that share.
+	const commands, rare = 2000, 100
+	s.Do(func() { s.housekeeping.next = s.clock.Uptime + 3_600_000 })
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = 1
+	before := loopAllocations()
+	for range commands {
+		turn()
 	}
-	if n > 3 {
-		t.Errorf("%v allocations, want 3", n)
+	if n := loopAllocations() - before; n < each*commands-rare || n > each*commands+rare {
+		t.Errorf("the loop has made %d allocations for %d commands, want %d for each", n, commands, each)
 	}
+}
+
+// loopAllocations returns how many allocations of event loops the heap profile has. testing.AllocsPerRun would also count those of all
+// other goroutines.
+func loopAllocations() (count int64) {
+	runtime.GC() // publishes the profile
+	var records []runtime.MemProfileRecord
+	n, complete := 0, false
+	for !complete {
+		records = make([]runtime.MemProfileRecord, n+100)
+		n, complete = runtime.MemProfile(records, true)
+	}
+	inLoop := func(pc uintptr) bool { return strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), ".(*Server).turns") }
+	for _, r := range records[:n] {
+		if slices.ContainsFunc(r.Stack(), inLoop) {
+			count += r.AllocObjects
+		}
+	}
+	return count
 }
 
 // TestTLSRecords cuts what a client sends into pieces of every size, and closes the connection behind a command.
@@ -265,7 +297,17 @@ func TestTLSReload(t *testing.T) {
 	if !strings.Contains(log.String(), "keeping the current certificates") || !strings.Contains(log.String(), key) || serial() != second {
 		t.Errorf("after a reload of a bad file: %s", &log)
 	}
+	tomorrow := func(c *x509.Certificate) { c.NotBefore = time.Now().Add(24 * time.Hour) }
+	a.Issue("server", tomorrow)
+	if s.ReloadCertificates(); serial() != second {
+		t.Error("a reload has activated a certificate that is not valid yet")
+	}
 	a.Issue("server", nil)
+	early, earlyKey := a.Issue("early", tomorrow)
+	got = admin.do("CONFIG SET tls-client-cert-file " + early + " tls-client-key-file " + earlyKey)
+	if !strings.Contains(got, early+": the new certificate is valid only from") {
+		t.Errorf("CONFIG SET of a client certificate that is not valid yet = %s, want an error", got)
+	}
 	if s.ReloadCertificates(); serial() == second {
 		t.Error("a reload has not read the new files")
 	}
@@ -392,20 +434,14 @@ func TestTLSHostile(t *testing.T) {
 		}
 	}
 	admin.awaitInfo("tls", "tls_handshakes_in_progress:0")
-	begun, computing := 1, 1 // until their goroutines have ended, which come after their connections
-	for deadline := time.Now().Add(time.Minute); begun+computing > 0; {
-		s.Do(func() { begun, computing = s.tls.handshakes.begun, s.tls.handshakes.computing })
-		if time.Now().After(deadline) {
-			t.Fatalf("%d handshakes have begun, and %d compute", begun, computing)
-		}
-	}
+	s.await(t, "the goroutines of the handshakes to end", func() bool { return s.sockets.Handshakes.Goroutines() == 0 })
 }
 
 // awaitInfo returns when INFO has a line.
 func (w *wire) awaitInfo(section, line string) {
 	w.t.Helper()
 	got := ""
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		if got = w.do("INFO " + section); strings.Contains(got, line+`\r\n`) {
 			return
 		}

@@ -2,11 +2,9 @@ package server
 
 import (
 	"strings"
-	"syscall"
 
 	"github.com/evald/evald/internal/base/bigcopy"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -32,8 +30,8 @@ func (l *clients) flush(c *conn) {
 			c.out.Release()
 		}
 		c.out.Buf, c.sent, c.settled = c.out.Buf[:0], 0, 0
-		if c.flags&closeAfter != 0 && c.secure.unsent() == 0 {
-			l.close(c)
+		if c.flags&closeAfter != 0 && !c.transport.Blocked() {
+			l.closeWhenSent(c)
 		}
 	case c.sent > left && c.sent > keepOutput:
 		bigcopy.Copy(c.out.Buf, c.out.Buf[c.sent:])
@@ -53,62 +51,61 @@ func (l *clients) flush(c *conn) {
 	}
 }
 
+// closeWhenSent closes a client whose transport has taken all output, unless an I/O thread still has some of it.
+func (l *clients) closeWhenSent(c *conn) {
+	if c.socket.InFlight() == 0 {
+		l.close(c)
+	}
+	c.awaitThread()
+}
+
+// awaitThread asks for a call of writable when the client's I/O thread has sent its output, if it has any.
+func (c *conn) awaitThread() {
+	if c.socket.InFlight() > 0 && c.flags&wantWrite == 0 {
+		c.flags |= wantWrite
+		c.watch()
+	}
+}
+
 // transmit sends the output up to the first reply that is held back. It returns false if the client has gone.
 func (l *clients) transmit(c *conn) bool {
 	if c.flags&isPreempted != 0 {
 		return true // its output is incomplete
 	}
 	end := c.free()
-	if (c.sent < end || c.secure.unsent() > 0) && c.flags&wantWrite == 0 {
-		n, err := c.send(c.out.Buf[c.sent:end])
+	if (c.sent < end || c.transport.Blocked()) && c.flags&wantWrite == 0 {
+		n, err := c.transport.Send(c.out.Buf[c.sent:end])
 		if err != nil {
 			l.hangUp(c)
 			return false
 		}
-		l.sentTo(c, n)
-		if c.sent < end || c.secure.unsent() > 0 {
+		c.sent += n
+		if c.sent < end || c.transport.Blocked() {
 			c.flags |= wantWrite
-			l.watchSocket(c)
+			c.watch()
 		}
 	}
 	return true
 }
 
-// sendMany sends the output of many connections with one system call. flush then handles what is left: errors, full sockets,
-// connections without a socket, and TLS output beyond sealSize in total.
+// sendMany sends the output of many connections with one system call. flush then handles what is left: errors, full sockets, and
+// output that does not fit into a batch.
 func (l *clients) sendMany(list []*conn) {
-	if len(list) < 2 || !l.sockets.poll.Many() {
+	if len(list) < 2 || l.sockets.Threaded() || !l.sockets.Kernel.Many() {
 		return
 	}
-	ts, sealed := l.sockets.transfers[:0], l.sockets.sealed[:0]
+	batch := l.sending[:0]
 	for _, c := range list {
-		if c.flags&(closed|wantWrite) != 0 || c.fd < 0 || !c.secure.batchable() || c.executing() || c.sent >= c.free() {
-			continue
-		}
-		out := c.out.Buf[c.sent:c.free()]
-		if c.secure != nil {
-			if len(sealed)+len(out) > sealSize {
-				continue
-			}
-			records, err := c.secure.seal(sealed, out)
-			if err != nil { // crypto/tls repeats it to flush
-				continue
-			}
-			l.sentTo(c, len(out))
-			out, sealed = records[len(sealed):], records
-		}
-		ts = append(ts, poll.Transfer{FD: c.fd, Buf: out})
-	}
-	l.sockets.poll.Send(ts)
-	for _, t := range ts {
-		if c := l.byFD[t.FD]; c.secure != nil {
-			c.secure.keep(t.Buf[t.N:])
-		} else {
-			l.sentTo(c, t.N)
+		if c.flags&(closed|wantWrite) == 0 && c.socket != nil && !c.executing() && c.sent < c.free() &&
+			l.sockets.Queue(c.socket, c.out.Buf[c.sent:c.free()]) {
+			batch = append(batch, c)
 		}
 	}
-	clear(ts)
-	l.sockets.transfers, l.sockets.sealed = ts[:0], sealed
+	for i, n := range l.sockets.SendQueued() {
+		batch[i].sent += n
+	}
+	clear(batch)
+	l.sending = batch
 }
 
 // free returns where the output ends that no commit holds back.
@@ -119,49 +116,28 @@ func (c *conn) free() int {
 	return len(c.out.Buf)
 }
 
-// sentTo notes that c's socket has taken n bytes.
-func (l *clients) sentTo(c *conn, n int) {
-	c.sent += n
-	c.delivered += uint64(n)
-	l.stats.BytesOut += uint64(n)
-}
-
-// send hands bytes to the socket or to the stream's writer and returns how many it took.
-func (c *conn) send(b []byte) (int, error) {
-	switch {
-	case c.internal != nil:
-		c.internal.sink.replies(b)
-		return len(b), nil
-	case c.stream != nil:
-		c.stream.write(b)
-		return len(b), nil
-	case c.secure != nil:
-		return c.s.tls.send(c, b)
-	}
-	n, err := poll.Write(c.fd, b)
-	if err == syscall.EAGAIN || err == syscall.EINTR {
-		return 0, nil
-	}
-	return n, err
-}
-
 // awaitsRoom reports whether c has output for which the socket had no room. Nothing is sent to a client that has gone, and the
 // poller no longer watches its socket.
 func (c *conn) awaitsRoom() bool { return c.flags&(wantWrite|closed|hungUp) == wantWrite }
 
-// writable resumes sending when a socket that was full has room again.
+// writable resumes sending when the transport has room again. Output of this turn is left to flushAll, because the gate may yet hold
+// it (confirmReads), and so is that of a running command.
 func (l *clients) writable(c *conn) {
-	if !c.awaitsRoom() {
+	if c.flags&(closed|hungUp) != 0 {
 		return
 	}
-	c.flags &^= wantWrite
-	l.watchSocket(c)
-	l.flush(c)
+	if c.flags&wantWrite != 0 {
+		c.flags &^= wantWrite
+		c.watch()
+	}
+	if c.flags&dirtyOut == 0 && !c.executing() {
+		l.flush(c)
+	}
 }
 
 // limitOutput closes a client whose output has passed client-output-buffer-limit.
 func (l *clients) limitOutput(c *conn) {
-	if len(c.out.Buf) < keepOutput && !c.out.Refused && c.softSince == 0 && c.stream == nil || c.flags&closed != 0 {
+	if len(c.out.Buf) < keepOutput && !c.out.Refused && c.softSince == 0 || c.flags&closed != 0 {
 		return
 	}
 	if c.isReplica() { // replication has its own limits
@@ -187,10 +163,14 @@ func (l *clients) limitOutput(c *conn) {
 // outputRoom returns how long c's output may get while the next command runs. If c's class has no hard
 // limit, the command may add DefaultLimit bytes: no reply may be endless.
 func (l *clients) outputRoom(c *conn) int {
+	room := len(c.out.Buf) + resp.DefaultLimit
 	if hard := l.config.OutputLimits[c.class()].Hard; hard > 0 {
-		return c.sent + hard
+		room = c.sent + hard
 	}
-	return len(c.out.Buf) + resp.DefaultLimit
+	if c.awaitsResponse() {
+		room = min(room, c.sent+l.http.Room(c.charged, c))
+	}
+	return room
 }
 
 // class is the client's class for output limits and CLIENT KILL TYPE.
@@ -198,20 +178,14 @@ func (c *conn) class() int {
 	if c.isReplica() {
 		return config.ClassReplica
 	}
-	if c.subs.count() > 0 || c.flags&(monitoring|link) != 0 || c.proxied != nil && strings.Contains(c.proxied.flags, "P") {
+	if c.Subs.Count() > 0 || c.Monitoring || c.flags&link != 0 || c.proxied != nil && strings.Contains(c.proxied.flags, "P") {
 		return config.ClassPubSub
 	}
 	return config.ClassNormal
 }
 
 // unsent is the output that the client has not taken, held replies included.
-func (c *conn) unsent() int {
-	n := len(c.out.Buf) - c.sent + c.secure.unsent()
-	if c.stream != nil {
-		n += c.stream.unsent()
-	}
-	return n
-}
+func (c *conn) unsent() int { return len(c.out.Buf) - c.sent + c.transport.Unsent() }
 
 // flushAll sends all new output, and closes the sockets of dropped connections.
 func (l *clients) flushAll() {
@@ -223,6 +197,9 @@ func (l *clients) flushAll() {
 		c.flags &^= dirtyOut
 		if c.flags&closed == 0 && !c.executing() {
 			l.flush(c)
+			if c.socket.Draining() {
+				l.drainNearLimit(c)
+			}
 			l.limitOutput(c)
 			held = held || len(c.holds) > 0
 		}
@@ -236,13 +213,14 @@ func (l *clients) flushAll() {
 	}
 	for i, c := range l.closing {
 		l.closing[i] = nil
-		c.closeSocket()
+		c.transport.Close(false)
 		if !c.executing() { // else its command still uses them
 			c.in.End()
 			c.out.Release()
 		}
 	}
 	l.closing = l.closing[:0]
+	l.sockets.Flush()
 }
 
 // keepOutput is the largest output buffer that a connection keeps when it is empty.
@@ -255,16 +233,17 @@ const outputAhead = 128 << 10
 
 // lags reports whether c has so much output left that its next command must wait.
 func (c *conn) lags() bool {
-	n := len(c.out.Buf) - c.sent
-	if c.stream != nil {
-		n += c.stream.unsent()
-	}
+	n := len(c.out.Buf) - c.sent + c.socket.InFlight()
 	return n > outputAhead && n > c.in.Pending() && !c.isReplica()
 }
 
 // caughtUp lets c continue if it has waited until it has taken replies.
 func (l *clients) caughtUp(c *conn) {
-	if c.flags&isLagging != 0 && !c.lags() {
+	switch {
+	case c.flags&isLagging == 0:
+	case c.lags():
+		c.awaitThread()
+	default:
 		c.flags &^= isLagging
 		l.resumeLater(c)
 	}

@@ -101,8 +101,10 @@ func (d *diskRoom) admit(c *conn, spec *command.Spec, db *engine.DB) {
 func (d *diskRoom) refuseUnit(c *conn, spec *command.Spec, db *engine.DB, text string) {
 	d.ks.RollbackTo(d.ks.UnitStart())
 	d.pushes.drop(0)
-	c.db = db
+	c.DB = db
 	c.takeBack(max(d.running.replyAt, c.sent))
 	spec.Usage().Failed++
+	from := len(c.out.Buf)
 	d.reject(c, spec, text)
+	c.unmarkError(from) // a trigger may have worded it
 }

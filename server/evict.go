@@ -7,6 +7,8 @@ import (
 )
 
 const (
+	liveShare   = 4       // when the memory is full, live queries keep only one part in so many
+	liveMinimum = 1 << 20 // bytes that they keep in any case
 	evictBatch  = 64
 	evictBudget = 500_000 // ns per command or turn, at the default of maxmemory-eviction-tenacity
 )
@@ -44,6 +46,9 @@ func (m *memoryUse) evict() bool {
 	m.clients.evict() // first: no key may go for clients that have more than their share
 	_, foreign := m.ks.Foreign()
 	limit += foreign // no key goes for those of a slot move, which fails instead
+	for m.used() > limit && m.live.Memory() > max(limit/liveShare, liveMinimum) {
+		m.live.Shed()
+	}
 	if m.used() <= limit {
 		return true
 	}
@@ -60,7 +65,7 @@ func (m *memoryUse) evictTo(limit int64) bool {
 	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
 		found = m.ownUnit(func() {
 			var n int
-			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory,
+			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory-m.live.Memory(),
 				removalBatch(m.ks, evictBatch))
 			found = n > 0 || m.ks.EvictMissed()
 		}) && found

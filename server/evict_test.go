@@ -5,7 +5,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestAnnouncedCommandsCount: what a client has begun to send counts as a whole for maxmemory-clients, as in Redis. The newest of
@@ -51,10 +50,5 @@ func TestOutputCountsAtOnce(t *testing.T) {
 	c := newWire(t, dialNet(t, s.Addr()))
 	c.do("SETRANGE k 30000000 x")
 	io.WriteString(c.conn, "GET k\r\n")
-	for end, evicted := time.Now().Add(5*time.Second), uint64(0); evicted == 0; {
-		s.Do(func() { evicted = s.stats.EvictedClients })
-		if time.Now().After(end) {
-			t.Fatal("the client is still there")
-		}
-	}
+	s.await(t, "the eviction of the client", func() bool { return s.stats.EvictedClients > 0 })
 }

@@ -24,6 +24,7 @@ type running struct {
 	replyAt     int    // where the unit's reply begins in its client's output
 	follows     bool   // the unit applies a leader's entries
 	late        bool   // a command of the unit took clockGrain or longer: the turn's time is old
+	asOther     bool   // a function of the unit has run as an owner that is not the client's user
 	invalidated int    // touches of the unit that tracking clients have been told of
 	units       uint64 // finished
 	exec        execution
@@ -49,9 +50,6 @@ func (s *Server) process(c *conn) {
 	defer s.containParser(c)
 	used, prefetched := quantum{uptime: s.clock.UptimeNanos}, 0
 	for c.flags&stopped == 0 && !s.sched.mustYield(c) {
-		if c.internal != nil && c.in.Pending() == 0 {
-			c.internal.feed(c)
-		}
 		s.running.parsing = true
 		args, err := c.in.Next()
 		s.running.parsing = false
@@ -99,11 +97,7 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	if c.merging.parts != nil && c.flags&isPaused == 0 {
 		c.merging.parts = nil
 	}
-	if c.stream != nil && c.stream.late != nil {
-		s.inbox.arrived(arrival{c, c.stream.late})
-		c.stream.late = nil
-	}
-	if c.flags&(replyOff|replySkip|replySkipNext) != 0 && c.flags&isPaused == 0 {
+	if c.Replies != 0 && c.flags&isPaused == 0 {
 		dropReply(c, from)
 	}
 	if c.late != nil {
@@ -124,7 +118,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	x.Spec, x.Args = nil, args
 	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
 	s.running.collected = nil
-	defer s.contain(c, x, c.db, from, s.running.units)
+	defer s.contain(c, x, c.DB, from, s.running.units)
 	switch {
 	case c.flags&fromNode != 0:
 		s.peers.fromNode(c, args)
@@ -132,14 +126,16 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		s.sentinel.call(x, c, args)
 	case c.isReplica():
 		s.repl.Hear(c.replica, args)
+	case s.paused.all && s.member.transferring(): // even an error would wait for a confirmation that never comes
+		c.postpone(args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
 		c.postpone(args)
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
-	case c.flags&inMulti != 0 && !s.transactions.runsAtOnce(x.Spec):
-		c.tx.queue(x.Spec, args)
+	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
+		c.Tx.Queue(x.Spec, cloneArgs(args))
 		c.out.Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
 	case c.merging.proto != 0:
@@ -166,8 +162,8 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 		return true
 	}
 	c.last = spec
-	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.db, c, spec, &c.out, command.FromClient
-	if c.flags&inMulti != 0 {
+	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.DB, c, spec, &c.out, command.FromClient
+	if c.Tx.Open {
 		x.Mode = command.Queueing
 	}
 	return false
@@ -194,6 +190,9 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 		err = s.forward(c, x)
 	case errAsk:
 		err = s.peers.askLeader(x, x.Args)
+	}
+	if (err == errPark || err == errConfirm) && c.waitedInVain() {
+		err = errClusterDown
 	}
 	switch err {
 	case nil:
@@ -222,13 +221,13 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	if s.scripts.Debugging(c.id) {
 		s.commit() // a debug session may last long, and earlier replies must not wait for it
 	}
-	s.ks.NoTouch = c.flags&noTouch != 0
-	s.running.replyAt = len(c.out.Buf)
+	s.ks.NoTouch = c.NoTouch
+	s.running.replyAt, s.running.asOther = len(c.out.Buf), false
 	s.ks.Begin(true)
 	if s.ks.Watched {
 		s.ks.TrackReads() // its triggers may take long enough to be preempted
 	}
-	db, spec := c.db, x.Spec
+	db, spec := c.DB, x.Spec
 	s.call(c, x, from)
 	if s.ks.Watched {
 		s.callbacks.fire(c, x.Spec, db)
@@ -260,13 +259,17 @@ func (s *Server) call(c *conn, x *command.Ctx, from int) {
 
 // reject replies an error to a command that has not run. Inside MULTI, EXEC will abort the transaction.
 func (s *Server) reject(c *conn, spec *command.Spec, text string) {
+	if c.request == nil && c.protectNext(spec, text) {
+		c.out.Status("OK")
+		return
+	}
 	s.stats.CountError(text)
 	if c.request != nil && c.request.Queued >= 0 { // the rest must not run outside of the transaction
 		c.endRequest(rest.Refusal, text)
 		return
 	}
-	if c.flags&inMulti != 0 {
-		c.flags |= dirtyExec
+	if c.Tx.Open {
+		c.Tx.Aborted = true
 	}
 	if spec != nil && spec == s.specs.exec {
 		s.watches.discard(c)
@@ -274,8 +277,12 @@ func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 			text = execAborted + text[skipCode(text):]
 		}
 	}
+	if spec != nil {
+		c.forgetCaching(spec)
+	}
 	from := len(c.out.Buf)
 	c.out.Error(text)
+	c.markServerError(from)
 	// A reply that is held while a script is busy would wait for the end of the script. This error says how
 	// to stop it, so it goes out at once.
 	if s.busy.depth == 0 {
@@ -301,27 +308,27 @@ func (c *conn) Refuses(x *command.Ctx) error {
 			return err
 		}
 	}
-	if c.flags&inMulti != 0 && spec == s.specs.exec {
-		if err := s.env.Refuses(c.tx.flags); err != nil {
+	if c.Tx.Open && spec == s.specs.exec {
+		if err := s.env.Refuses(c.Tx.Flags); err != nil {
 			return err
 		}
 	}
 	if s.ks.Linked() {
-		if err := s.repl.Refusal(spec, c.tx.flags); err != nil {
+		if err := s.repl.Refusal(spec, c.Tx.Flags); err != nil {
 			return err
 		}
 	}
 	if spec == s.specs.ping && s.disk.err != nil {
 		return s.disk.err // health checks send PING
 	}
-	if c.subs != nil && !c.out.RESP3 && c.subs.count() > 0 && spec.Flags&command.Subscribed == 0 {
+	if c.Subs != nil && !c.out.RESP3 && c.Subs.Count() > 0 && spec.Flags&command.Subscribed == 0 {
 		return command.Error("ERR Can't execute '" + spec.FullName() +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	}
-	if s.busy.depth > 0 && spec.Flags&command.AllowBusy == 0 {
+	if s.busy.depth > 0 && spec.Flags&command.AllowBusy == 0 && spec != s.specs.selectDB {
 		return s.busy.refusal
 	}
-	if c.flags&monitoring != 0 {
+	if c.Monitoring {
 		return s.monitors.refusal(c, spec)
 	}
 	return nil
@@ -354,8 +361,8 @@ func (s *Server) endUnit(c *conn, from int) {
 	if o.Touched {
 		seq = s.ks.Turn()
 	}
-	if c != nil && seq > s.gate.durable {
-		s.gate.hold(c, from, seq)
+	if c != nil && max(seq, c.silent) > s.gate.durable {
+		s.gate.hold(c, from, max(seq, c.silent))
 		if c.wait != nil {
 			c.wait.saw = seq
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -22,8 +23,6 @@ import (
 type fakeCluster struct {
 	t     testing.TB
 	nodes []*fakeNode
-
-	proposed chan struct{} // gets something for every turn that is handed over
 
 	mu     sync.Mutex
 	log    []fakeEntry // committed
@@ -107,10 +106,10 @@ func (l *logBuffer) String() string {
 // newFakeCluster runs n servers until the test ends. The first one leads. change may change the options of each.
 func newFakeCluster(t testing.TB, n int, change func(o *Options)) *fakeCluster {
 	t.Helper()
-	c := &fakeCluster{t: t, proposed: make(chan struct{}, 10_000)}
+	c := &fakeCluster{t: t}
 	for i, addr := range freeAddrs(t, n) {
 		node := &fakeNode{c: c, id: uint64(i + 1), port: addr.Port, ended: make(chan error, 1)}
-		node.options = Options{Addr: addr.String(), Dir: t.TempDir(), Config: map[string]string{"enable-debug-command": "yes"},
+		node.options = Options{Addr: addr.String(), Dir: t.TempDir(), Config: testConfig(),
 			Settings:  map[string]string{},
 			Log:       logs.New(io.MultiWriter(&node.log, t.Output())).With("node", i),
 			OpenStore: func(string, string) (Store, error) { return node, nil }}
@@ -130,7 +129,7 @@ func newFakeCluster(t testing.TB, n int, change func(o *Options)) *fakeCluster {
 func freeAddrs(t testing.TB, n int) (addrs []*net.TCPAddr) {
 	t.Helper()
 	for range n {
-		addrs = append(addrs, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: proctest.FreeNodePorts(t, 1)})
+		addrs = append(addrs, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: proctest.FreeNodePorts(t, 2)}) // the second is for tls-port
 	}
 	return addrs
 }
@@ -209,7 +208,7 @@ func (c *fakeCluster) change(f func()) {
 func (c *fakeCluster) commit() {
 	for _, e := range c.open {
 		if e.from != c.leader || e.from.cut {
-			e.from.lost = true
+			e.from.lost = e.from.lost || len(e.rows) > 0
 			continue
 		}
 		c.log = append(c.log, e)
@@ -344,10 +343,6 @@ func (n *fakeNode) Commit(seq uint64) {
 			n.c.t.Errorf("node %d commits turn %d and does not lead", n.id, seq)
 		}
 		n.c.open = append(n.c.open, fakeEntry{n, seq, rows})
-		select { // before the commit, whose reply lets the test continue
-		case n.c.proposed <- struct{}{}:
-		default:
-		}
 	})
 }
 
@@ -439,11 +434,12 @@ func (n *fakeNode) Lead() bool {
 	return n.leads
 }
 
-// Resign implements ClusterStore.
+// Resign implements ClusterStore. As in a Raft node, turns without rows are dropped, and need no repair.
 func (n *fakeNode) Resign() (clean bool) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	n.leads = false
+	n.c.open = slices.DeleteFunc(n.c.open, func(e fakeEntry) bool { return e.from == n && len(e.rows) == 0 })
 	return !n.lost && !slices.ContainsFunc(n.c.open, func(e fakeEntry) bool { return e.from == n })
 }
 
@@ -527,7 +523,7 @@ func (w *wire) untilContains(part, line string, n int) {
 func (w *wire) untilReply(line string, good func(got string) bool) {
 	w.t.Helper()
 	got := ""
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		if got = w.do(line); good(got) {
 			return
 		}
@@ -535,17 +531,50 @@ func (w *wire) untilReply(line string, good func(got string) bool) {
 	w.t.Fatalf("%s: it stays at %s", line, got)
 }
 
-// waits sends a command whose reply must wait for a commit that the cluster holds.
-func (c *fakeCluster) waits(w *wire, line string) {
+// proposes calls send, and returns the turn that the client's reply then waits for, once that is proposed. Other turns may come before
+// it: without a lease, even the handshake of a link between nodes needs a commit.
+func (c *fakeCluster) proposes(w *wire, send func()) (turn uint64) {
 	w.t.Helper()
-	for len(c.proposed) > 0 {
-		<-c.proposed
+	awaited := func() (turn uint64) {
+		for i := range c.nodes {
+			s := c.running(i)
+			s.Do(func() {
+				for _, client := range s.clients.all {
+					if client.Addr == w.conn.LocalAddr().String() && client.saw > s.gate.durable && client.saw <= s.commits.newest {
+						turn = client.saw
+					}
+				}
+			})
+		}
+		return turn
 	}
-	w.send(line)
-	<-c.proposed
-	w.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+	before := awaited()
+	send()
+	testwait.For(w.t, "the client's turn to be proposed", func() bool {
+		turn = awaited()
+		return turn > before
+	})
+	return turn
+}
+
+// commitThrough commits the held turns up to that one.
+func (c *fakeCluster) commitThrough(turn uint64) {
+	c.change(func() {
+		later := slices.DeleteFunc(slices.Clone(c.open), func(e fakeEntry) bool { return e.seq <= turn })
+		c.open = c.open[:len(c.open)-len(later)]
+		c.commit()
+		c.open = later
+	})
+}
+
+// waits sends a command whose reply must wait for a commit that the cluster holds, and returns its turn.
+func (c *fakeCluster) waits(w *wire, line string) uint64 {
+	w.t.Helper()
+	turn := c.proposes(w, func() { w.send(line) })
+	w.conn.SetReadDeadline(time.Now().Add(testwait.Workload(time.Millisecond)))
 	if b, err := w.r.Peek(1); err == nil {
 		w.t.Fatalf("%s: got %q before the commit", line, b)
 	}
-	w.conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+	w.conn.SetReadDeadline(time.Now().Add(testwait.Timeout))
+	return turn
 }

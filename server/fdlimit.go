@@ -27,7 +27,7 @@ func (s *Server) applyMaxClients() error {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return fmt.Errorf("read the limit of open files: %w", err)
 	}
-	files, reserved := int(min(uint64(limit.Cur), 1<<32)), ownFiles+s.opts.StoreFiles
+	files, reserved := int(min(uint64(limit.Cur), 1<<32)), ownFiles+s.opts.StoreFiles+threadFiles*(s.config.IOThreads-1)
 	if s.config.HTTPPort != 0 {
 		reserved += HTTPFiles
 	}
@@ -38,7 +38,7 @@ func (s *Server) applyMaxClients() error {
 	switch {
 	case need <= files:
 		return nil
-	case s.sockets.poll != nil:
+	case s.sockets.Kernel != nil:
 		return config.Error(fmt.Sprintf("The operating system is not able to handle the specified number of "+
 			"clients, try with %d", max(allowed, 0)))
 	case allowed <= 0:

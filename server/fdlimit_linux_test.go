@@ -4,8 +4,9 @@ import (
 	"net"
 	"testing"
 
-	"github.com/evald/evald/server/logs"
 	"golang.org/x/sys/unix"
+
+	"github.com/evald/evald/server/logs"
 )
 
 // limitFiles sets the process's limit of open files until the test ends, or undo is called.
@@ -31,7 +32,9 @@ func limitFiles(t *testing.T, n uint64) (undo func()) {
 func TestMaxClientsFollowsTheLimit(t *testing.T) {
 	limitFiles(t, 400)
 	var said lines
-	s := startServer(t, func(o *Options) { o.Log, o.StoreFiles, o.Config["http-port"] = logs.New(&said), 68, "1" })
+	s := startServer(t, func(o *Options) {
+		o.Log, o.StoreFiles, o.Config["http-port"], o.Config["io-threads"] = logs.New(&said), 62, "1", "3"
+	})
 	w := newWire(t, s.Dial())
 	for _, step := range [][2]string{
 		{"CONFIG GET maxclients", `["maxclients" "200"]`},

@@ -3,10 +3,10 @@ package server
 import (
 	"runtime"
 	"testing"
-	"time"
 	"weak"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestReloadFreesKeyspace: a node that loads its keyspace again must not keep the old one, or it needs twice the memory.
@@ -24,11 +24,10 @@ func TestReloadFreesKeyspace(t *testing.T) {
 	c.release()
 	c.dial(1).until(`"v"`, "GET k")
 	c.agree()
-	for deadline := time.Now().Add(20 * time.Second); old.Value() != nil; runtime.GC() {
-		if time.Now().After(deadline) {
-			t.Fatal("the old keyspace is still in use")
-		}
-	}
+	testwait.For(t, "the old keyspace to be freed", func() bool {
+		runtime.GC()
+		return old.Value() == nil
+	})
 }
 
 func weakKeyspace(c *fakeCluster) weak.Pointer[engine.Keyspace] { return weak.Make(c.running(0).ks) }

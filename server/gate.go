@@ -2,10 +2,28 @@ package server
 
 import "github.com/evald/evald/internal/base/clock"
 
-// The reply gate: no client learns of a state that a crash could undo.
+// The reply gate: no client learns of a state that a crash or a change of leader could undo.
 //
-// The reply to a unit waits for the turn in which the unit wrote, or for the newest turn from which it read. Whatever the
-// unit sends to other clients waits too. Replies of one connection keep their order, so those behind a held one also wait.
+// A command changes memory at once, and the next command sees that change. The change becomes durable later, with the whole commit batch of
+// its event-loop iteration (a turn). The loop does not wait for that. Instead, the output that depends on a turn stays in the client's
+// buffer until the turn is durable. Turns become durable in order, so one number, gate.durable, says what may be sent:
+//
+//	conn.out.Buf   | sent | may be sent | waits for turn 7 | waits for turn 9 |
+//	                      ^             ^                  ^
+//	                  conn.sent     holds[0]           holds[1]
+//
+// These invariants hold between two commands:
+//
+//  1. A reply is held for the turn in which its unit wrote, or else for the newest turn whose writes it has read. The engine knows which
+//     that is (engine/gate.go). What the unit sends to other clients is held for the same turn.
+//  2. The offsets and the turns of conn.holds both increase. So a reply never overtakes an earlier one, and a release only moves the
+//     boundary forward. A transport gets only the bytes before the first hold.
+//  3. conn.saw is the newest turn on which the client depends, even without output: its reply may be turned off, or its command may block.
+//     A leader that steps down closes exactly the clients for which that turn is not durable (cluster_follower.go).
+//  4. In a cluster, a reply may also be stale because another node has become the leader. So output leaves only at the end of its turn,
+//     after confirmReads has checked the lease or has held it for a commit. It does that once for each byte: conn.settled marks how far.
+//
+// tests/mutations/mutations.txt has a bug for each of them, with the test that notices it.
 
 // gate holds replies back until their turn is durable.
 type gate struct {
@@ -26,9 +44,14 @@ type hold struct {
 	seq  uint64
 }
 
-// hold holds back what c has written from offset from on, until turn seq is durable.
+// hold holds back what c has written from offset from on, until turn seq is durable. c depends on that turn even without such
+// output, as when its command blocks.
 func (g *gate) hold(c *conn, from int, seq uint64) {
-	if !g.enabled || seq <= g.durable || from == len(c.out.Buf) || c.flags&closed != 0 {
+	if !g.enabled || seq <= g.durable {
+		return
+	}
+	c.saw = max(c.saw, seq)
+	if from == len(c.out.Buf) || c.flags&closed != 0 {
 		return
 	}
 	if n := len(c.holds); n > 0 && c.holds[n-1].seq >= seq {
@@ -76,14 +99,15 @@ func (s *Server) acknowledge() {
 
 // acknowledge ends the holds that wait for a turn up to durable, and reports whether there were any.
 func (c *conn) acknowledge(durable uint64) bool {
+	if c.settings != 0 {
+		c.awaitOrigin(durable)
+	}
 	n := 0
 	for n < len(c.holds) && c.holds[n].seq <= durable {
 		n++
 	}
 	c.holds = c.holds[:copy(c.holds, c.holds[n:])]
-	if c.settled = len(c.out.Buf); len(c.holds) > 0 {
-		c.settled = c.holds[0].from
-	}
+	c.settled = max(c.settled, c.free())
 	return n > 0
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/command"
 )
@@ -21,7 +20,7 @@ func settled(t *testing.T, s *Server, line string) string {
 		s.Do(func() { ran = c.last != nil || c.received > 0 && c.in.Pending() == 0 })
 	}
 	s.Do(func() {}) // the next turn: this one's output has been sent
-	s.Do(func() { told = c.delivered > 0 })
+	s.Do(func() { told = c.transport.Unsent() > 0 })
 	if !told {
 		w.conn.Close()
 		return ""
@@ -49,12 +48,7 @@ func TestUnsavedSettingsAreNotTold(t *testing.T) {
 		"FUNCTION LOAD \"#!lua name=lib\nredis.register_function('f', function() return 1 end)\nredis.register_command{name='lib.tell', arity=-1, callback=function() return 1 end}\""} {
 		a.send(line)
 	}
-	for end, done := time.Now().Add(10*time.Second), false; !done; {
-		if time.Now().After(end) {
-			t.Fatal("the library is not loaded")
-		}
-		with.Do(func() { done = with.table.Lookup([]byte("lib.tell")) != nil })
-	}
+	with.await(t, "the library", func() bool { return with.table.Lookup([]byte("lib.tell")) != nil })
 	lines := []string{"AUTH bob pw", "HELLO 2 AUTH bob pw", "ACL DRYRUN bob GET k", "EVAL 'return redis.sha1hex(1)' 0", "FCALL f 0", "LIB.TELL", "INFO memory",
 		"REPLICAOF NO ONE"}
 	for _, spec := range never.table.All() {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/persistence"
 )
@@ -180,11 +181,11 @@ func (w *wire) silent(other *wire) {
 	w.t.Helper()
 	other.do("PING")
 	other.do("PING")
-	w.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+	w.conn.SetReadDeadline(time.Now().Add(testwait.Workload(time.Millisecond)))
 	if b, err := w.r.Peek(1); err == nil {
 		w.t.Fatalf("got %q before the commit", b)
 	}
-	w.conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+	w.conn.SetReadDeadline(time.Now().Add(testwait.Timeout))
 }
 
 func TestGate(t *testing.T) {

@@ -14,8 +14,9 @@ func TestHotPathAllocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.closeAll() })
+	sharedBundle() // a new server reads it in the background, and AllocsPerRun counts every goroutine
 	s.tick()
-	c := s.newConn(-1)
+	c := s.newConn()
 	run := func(lines string) {
 		buf := []byte(nil)
 		for _, line := range strings.Split(lines, "\n") {
@@ -51,6 +52,16 @@ func TestHotPathAllocs(t *testing.T) {
 	run("TIME")
 	run("PING")
 	run("EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0") // NOSCRIPT: an error costs nothing either
+
+	for i := 0; !c.DB.OutgrowsCache(); i++ {
+		s.execute(c, [][]byte{[]byte("INCR"), fmt.Append(nil, i)})
+	}
+	get := []byte("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n")
+	c.in.Feed(get)
+	conns, arrivals := []*conn{c, c}, []arrival{{c: c, data: get}, {c: c, data: get}}
+	if n := testing.AllocsPerRun(200, func() { prefetchFirst(conns); prefetchArrivals(arrivals) }); n != 0 {
+		t.Errorf("prefetching: %v allocations, want 0", n)
+	}
 }
 
 // BenchmarkCommand is one command from received bytes to the reply in the output buffer.
@@ -63,7 +74,7 @@ func BenchmarkCommand(b *testing.B) {
 			}
 			b.Cleanup(func() { s.closeAll() })
 			s.tick()
-			c := s.newConn(-1)
+			c := s.newConn()
 			words := strings.Fields(line)
 			buf := fmt.Appendf(nil, "*%d\r\n", len(words))
 			for _, w := range words {

@@ -1,6 +1,11 @@
 package server
 
-import "sync"
+import (
+	"slices"
+	"sync"
+
+	"github.com/evald/evald/engine"
+)
 
 // This file is how other goroutines reach the loop.
 
@@ -21,6 +26,7 @@ type inbox struct {
 	// Only the loop uses these.
 	taken []arrival // handled up to next
 	next  int
+	late  []arrival // wait until they are due
 }
 
 // arrived leaves an arrival for the loop.
@@ -72,14 +78,20 @@ func (k *sockets) wake() {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	if !k.closed {
-		k.poll.Wake()
+		k.Kernel.Wake()
 	}
 }
+
+// maxArrivals is how many streams a turn serves, as many as the poller reports sockets. Limits on memory apply between turns.
+const maxArrivals = 256
 
 // takeInbox handles the work that other goroutines have left for the loop. A long script calls it too,
 // while the arrival that brought the script is being handled. The inner call then handles the arrivals
 // after that one.
 func (s *Server) takeInbox() {
+	if len(s.inbox.late) > 0 {
+		s.inbox.retryLate()
+	}
 	s.inbox.mu.Lock()
 	calls := s.inbox.calls
 	s.inbox.taken = append(s.inbox.taken, s.inbox.arrivals...)
@@ -92,36 +104,42 @@ func (s *Server) takeInbox() {
 	for _, f := range calls {
 		f()
 	}
-	for s.inbox.next < len(s.inbox.taken) {
+	for n := 0; n < maxArrivals && s.inbox.next < len(s.inbox.taken); n++ {
+		if n%engine.PrefetchBatch == 0 && !s.env.Loading {
+			prefetchArrivals(s.inbox.taken[s.inbox.next:])
+		}
 		a := s.inbox.taken[s.inbox.next]
 		s.inbox.taken[s.inbox.next] = arrival{}
 		s.inbox.next++
-		if a.c.flags&closed != 0 {
-			if a.data != nil {
-				a.c.stream.taken <- struct{}{} // its reader ends by itself
-			}
-			continue
-		}
-		if a.data == nil && a.c.origin.node != 0 && !a.c.executing() && a.c.awaitsOnlyCommit() {
-			a.c.inputDone, a.c.flags = true, a.c.flags|closeAfter
-			continue
-		}
-		if a.data == nil {
-			s.clients.hangUp(a.c)
-			continue
-		}
-		if a.c.executing() {
-			a.c.stream.late = a.data
-			continue
-		}
-		a.c.in.Feed(a.data)
-		a.c.received += uint64(len(a.data))
-		s.stats.BytesIn += uint64(len(a.data))
-		a.c.active = s.clock.Uptime
-		s.process(a.c)
-		if a.c.stream.withheld = true; !a.c.inputPaused || a.c.flags&closed != 0 {
-			a.c.stream.resumeReader()
-		}
+		s.arrived(a)
 	}
-	s.inbox.taken, s.inbox.next = s.inbox.taken[:0], 0
+	s.inbox.taken, s.inbox.next = slices.Delete(s.inbox.taken, 0, s.inbox.next), 0
+}
+
+// hasArrivals reports whether input of a stream is waiting.
+func (in *inbox) hasArrivals() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return len(in.arrivals) > 0 || in.next < len(in.taken)
+}
+
+func (a arrival) due() bool { return !a.c.executing() && !a.endsEarly() }
+
+// endsEarly reports whether a proxied client has closed its sending side while the rest of its pipeline waits for other clients' turns.
+// It must still get those replies.
+func (a arrival) endsEarly() bool {
+	return a.data == nil && a.c.origin.node != 0 && a.c.flags&isResumed != 0
+}
+
+func (in *inbox) retryLate() {
+	in.late = slices.DeleteFunc(in.late, func(a arrival) bool {
+		if a.due() {
+			in.taken = append(in.taken, a)
+		}
+		return a.due()
+	})
+}
+
+func (in *inbox) deadline() int64 {
+	return dueIf(in.next < len(in.taken) || slices.ContainsFunc(in.late, arrival.due))
 }

@@ -1,11 +1,12 @@
 package server
 
 import (
+	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/poll"
 )
 
 // One goroutine at a time runs the loop (commit.go). It owns the keyspace, every connection and every list of
-// the server. It shares only the inbox (conn_stream.go), the output of streams and the store with other goroutines.
+// the server. It shares only the inbox (inbox.go), the output of streams and the store with other goroutines.
 // One iteration, a turn, waits for the poller and then runs the phases of phases.go.
 //
 // Clients that are blocked on a key are served right after the command that changes it, as in Redis, and not
@@ -30,9 +31,9 @@ func (s *Server) run() error {
 func (s *Server) turns() {
 	for !s.ending.stopped {
 		if g := &s.commits.gathering; g.waits {
-			s.sockets.poll.Rest(g.pause, int64(comeBack))
+			s.sockets.Rest(g.pause, int64(comeBack))
 		}
-		events, err := s.sockets.poll.Wait(s.sockets.events[:0], s.timeout(ordinary, s.countTurn()))
+		events, err := s.sockets.Wait(s.sockets.events[:0], s.timeout(ordinary, s.countTurn()))
 		if err != nil {
 			s.ending.loop <- err
 			return
@@ -93,6 +94,9 @@ func (s *Server) acceptAt(fd int) {
 		if l.FD == fd {
 			s.accept(l)
 		}
+	}
+	if s.opts.Kernel != nil {
+		s.accept(&listen.Socket{FD: fd})
 	}
 }
 

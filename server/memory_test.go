@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestUsedMemoryKeepsItsLimit writes ten times what maxmemory allows. What INFO shows never stands above it.
@@ -119,14 +118,27 @@ func TestMemoryComesBackAtRest(t *testing.T) {
 	s := startServer(t, nil)
 	c := newWire(t, s.Dial())
 	c.expect("EVAL \"for i = 1, 100000 do redis.call('SET', i, i) end\" 0", "(nil)")
+	steps, sleeps := 0, 0 // turns that leave work for the compaction, and those after which the loop would wait
+	s.Do(func() {
+		phases := s.phases
+		s.phases.deadlines[ordinary] = []func() int64{func() int64 {
+			next := phases.deadline(ordinary)
+			if s.ks.Compacting() {
+				steps++
+				if next != atOnce {
+					sleeps++
+				}
+			}
+			return next
+		}}
+	})
 	c.expect("EVAL \"for i = 1, 100000 do if i % 8 > 0 then redis.call('DEL', i) end end\" 0", "(nil)")
-	wait := time.NewTicker(50 * time.Millisecond)
-	for turns, compacting := 0, true; compacting; turns++ {
-		if <-wait.C; turns == 40 { // the work is that of 100 turns
-			t.Fatal("the pages are still half empty")
+	s.await(t, "the compaction of the pages", func() bool { return steps > 0 && !s.ks.Compacting() })
+	s.Do(func() {
+		if sleeps != 0 {
+			t.Errorf("the loop has waited after %d of %d steps of the compaction, want 0", sleeps, steps)
 		}
-		s.Do(func() { compacting = s.ks.Compacting() })
-	}
+	})
 }
 
 // TestScriptWhileKeysAreEvicted: as in Redis, a script may write when there are still keys to evict.

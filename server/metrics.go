@@ -30,7 +30,7 @@ type CommandFigures struct {
 // it; false means that the server has ended.
 func (s *Server) Figures() (f Figures, ok bool) {
 	ok = s.Do(func() {
-		f.Info = s.infoText(func(name string, extra bool) bool { return !extra || name == "scriptusers" })
+		f.Info = s.infoText(func(name string, extra bool) bool { return !extra || name == "scriptusers" || name == "shares" })
 		for _, spec := range s.table.All() {
 			if u := spec.Usage(); u.Calls > 0 || u.Rejected > 0 {
 				f.Commands = append(f.Commands, CommandFigures{spec.FullName(), copyUsage(u)})

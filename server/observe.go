@@ -33,7 +33,7 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 	if c != nil && x.Mode&(command.InMulti|command.InScript) == 0 {
 		s.sched.classify(c, nanos)
 	}
-	if c != nil && c.tracking != nil {
+	if c != nil && c.Tracking != nil {
 		s.tracked.recordRead(c, x)
 		if x.Mode&(command.InMulti|command.InScript) == 0 {
 			c.forgetCaching(x.Spec)

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -77,6 +78,8 @@ type Options struct {
 	ScriptFailed func(err error)
 	// CallbackFailed, if set, hears of every failure of a callback that no client gets as its reply. It is called on the loop too.
 	CallbackFailed func(CallbackFailure)
+	// OwnerNeeds, if set, gets the ACL rules for each access that code makes as the owner of a library. It runs on the event loop.
+	OwnerNeeds func(library string, rules []string)
 
 	// SlowRun, if set, hears of every script and function that took as long as the parameter trace-slower-than says. It is called on
 	// the loop, which waits for it.
@@ -107,6 +110,9 @@ type Options struct {
 
 	// Listener, if set, is served besides Addr. Its connections need not be pollable, such as those of TLS.
 	Listener net.Listener
+
+	// Kernel, if set, replaces the operating system's sockets, and has a listening socket of its own. Only evald's simulation can set it.
+	Kernel transport.Kernel
 }
 
 // Listeners holds the listening sockets between two servers of one process. After its Close, a server closes them when it ends.

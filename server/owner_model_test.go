@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var ownerSeeds = flag.Int("owner-seeds", 20, "seeds of TestOwnerModel")
@@ -156,7 +158,7 @@ func runOwnerModel(t *testing.T, seed int, plant func(*Server)) (history string,
 
 func TestOwnerModel(t *testing.T) {
 	total := 0
-	for seed := range *ownerSeeds {
+	for seed := range testseed.Range(*ownerSeeds) {
 		history, elevated := runOwnerModel(t, seed, func(*Server) {})
 		if total += elevated; history != "" {
 			t.Fatalf("seed %d:\n%s", seed, history)
@@ -175,4 +177,56 @@ func TestOwnerModelFindsAPlantedGain(t *testing.T) {
 		}
 	}
 	t.Error("the model has found no gain")
+}
+
+// runRoleModel lets two tenants call hold with any keys that their ACL rules allow. The model knows nothing of templates. It demands that
+// no wallet changes, and that each fence counts its own tenant's locks. It returns the first violation, or "", and the number of locks.
+func runRoleModel(t *testing.T, seed int, library string) (violation string, locks int) {
+	admin, as := bankServer(t)
+	admin.load(library)
+	admin.starts("MSET credits:{a} 100 credits:{b} 100", "OK")
+	wires, held := map[string]*wire{}, map[string]int{}
+	for _, tenant := range []string{"a", "b"} {
+		wires[tenant] = as(tenant, "~lock:* ~fence:* ~credits:{"+tenant+"} +fcall|hold")
+	}
+	random := rand.New(rand.NewPCG(uint64(seed), 99))
+	for step := range 100 {
+		pick := func(proper string, others ...string) string {
+			if step == 0 || random.IntN(2) == 0 {
+				return proper
+			}
+			return others[random.IntN(len(others))]
+		}
+		caller := pick("a", "b")
+		tenant, wallet := pick(caller, "a", "b"), "credits:{"+caller+"}"
+		lock, fence := fmt.Sprintf("lock:{%s}:%d", tenant, step), "fence:{"+tenant+"}"
+		call := fmt.Sprintf("FCALL hold 2 %s %s %s %d", pick(lock, wallet, fence), pick(fence, wallet, wallet, fence+"x"), tenant, step)
+		if wires[caller].do(call) == "1" {
+			held[caller]++
+			locks++
+		}
+		for _, name := range []string{"a", "b"} {
+			got := admin.do("INCRBY credits:{"+name+"} 0") + " " + admin.do("INCRBY fence:{"+name+"} 0")
+			if want := fmt.Sprint(100, held[name]); got != want {
+				return fmt.Sprintf("%s: %s: the wallet and fence of %s are %s, want %s", caller, call, name, got, want), locks
+			}
+		}
+	}
+	return "", locks
+}
+
+func TestOwnerModelOfKeyRoles(t *testing.T) {
+	for seed := range testseed.Range(*ownerSeeds) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if violation, locks := runRoleModel(t, seed, checkedLibrary); violation != "" || locks == 0 {
+				t.Errorf("after %d locks: %s", locks, violation)
+			}
+		})
+	}
+}
+
+func TestOwnerModelFindsAKeyInTheWrongRole(t *testing.T) {
+	if violation, _ := runRoleModel(t, 0, strings.ReplaceAll(checkedLibrary, ", 'check-keys'", "")); violation == "" {
+		t.Error("the model has found no misuse without the flag check-keys")
+	}
 }

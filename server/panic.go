@@ -63,7 +63,7 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units
 		return
 	}
 	if c != nil {
-		c.db = db
+		c.DB = db
 		s.failInternally(c, x, from, number, saw)
 	}
 }
@@ -113,7 +113,8 @@ func (s *Server) failInternally(c *conn, x *command.Ctx, from, number int, saw u
 	s.reject(c, spec, fmt.Sprintf(textInternal, number))
 	s.gate.hold(c, from, saw)
 	s.clients.wrote(c)
-	if spec != nil && (spec.Group == command.GroupConnection || spec.Group == command.GroupPubSub) {
+	if spec != nil && (spec.Group == command.GroupConnection || spec.Group == command.GroupPubSub || spec == s.specs.multi ||
+		spec == s.specs.watch) {
 		// Undo restores the data, but not the connection. Its state may not be the one that the client expects.
 		c.flags |= closeAfter
 	}

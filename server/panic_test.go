@@ -262,8 +262,9 @@ func TestPanicOfTheParserEndsTheConnection(t *testing.T) {
 	for planted := false; !planted; {
 		p.Do(func() {
 			if in := &p.clients.all[0].in; in.Pending() > 0 {
-				pos := reflect.ValueOf(in).Elem().FieldByName("pos")
-				*(*int)(pos.Addr().UnsafePointer()) = -5
+				for name, value := range map[string]int{"pos": -50, "left": 2} { // the next argument lies before the buffer
+					*(*int)(reflect.ValueOf(in).Elem().FieldByName(name).Addr().UnsafePointer()) = value
+				}
 				planted = true
 			}
 		})
@@ -323,7 +324,7 @@ func TestPanicThatStopsTheProcess(t *testing.T) {
 		if do != nil {
 			s.table.Lookup([]byte("debug")).Do = do
 		}
-		c := s.newConn(-1)
+		c := s.newConn()
 		run := func(line string) (p any) {
 			defer func() { p = recover() }()
 			c.in.Feed([]byte(line + "\r\n"))

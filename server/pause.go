@@ -44,8 +44,8 @@ func (p *pauser) mustWait(c *conn, x *command.Ctx) bool {
 func (specs *special) mayWriteNow(c *conn, x *command.Ctx) bool {
 	spec := x.Spec
 	if spec == specs.exec {
-		for _, q := range c.tx.queued {
-			if mayWrite(q.spec, q.args) {
+		for _, q := range c.Tx.Queued {
+			if mayWrite(q.Spec, q.Args) {
 				return true
 			}
 		}

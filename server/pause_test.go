@@ -30,7 +30,7 @@ func newPausing(t *testing.T) *pausing {
 }
 
 func (p *pausing) client() *conn {
-	c := p.newConn(-1)
+	c := p.newConn()
 	p.clients.add(c)
 	return c
 }

@@ -19,7 +19,7 @@ func (s *Server) declarePhases() []phase {
 
 		// Results of other goroutines.
 		{in: always, step: s.acknowledge},
-		{in: always, step: s.takeInbox},
+		{in: always, step: s.takeInbox, deadline: s.inbox.deadline},
 		{in: running, step: s.flow.release},
 		{in: ordinary, off: unsharded, branch: func() flow { return proceedIf(s.shards.Step()) }, close: s.shards.Close},
 
@@ -52,6 +52,7 @@ func (s *Server) declarePhases() []phase {
 		// The commit, and what must follow it.
 		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},
 		{in: running, step: s.saving.poll, close: s.saving.wait},
+		{in: always, off: s.config.IOThreads == 1, step: s.sockets.Collect},
 		{in: running, step: s.repl.EndTurn},
 		{in: always, step: s.sendReplies},
 		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) },
@@ -63,11 +64,13 @@ func (s *Server) declarePhases() []phase {
 // declareChores returns the steps of a round of housekeeping, in order.
 func (s *Server) declareChores() []func() {
 	return []func(){
+		s.countHTTP,
 		func() {
 			s.stats.CommandsRate.Sample(s.clock.Uptime, stats.TotalCommands(s.table))
 			s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
 			s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
 		},
+		s.threads.sample,
 		s.memory.watch,
 		s.slowDisk.recordLatency,
 		func() { expireCallIDs(s) },
@@ -82,6 +85,7 @@ func (s *Server) declareChores() []func() {
 		s.leadership.place,
 		s.router.endParking,
 		func() { s.indexes.ExpireCursors(s.env.Nanotime()) },
+		s.member.countStandIns,
 		s.clients.cron,
 	}
 }
@@ -154,7 +158,7 @@ func (s *Server) resumeDeadline() int64 {
 }
 
 func (s *Server) bulkDeadline() int64 {
-	if len(s.sched.bulk.list) == 0 {
+	if s.sched.bulk.idle() {
 		return never
 	}
 	return (s.sched.bulk.at() + 999_999) / 1e6

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/internal/feature/live"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // hub has the subscribers of each channel and pattern. Messages are collected while a unit runs and
@@ -38,18 +39,6 @@ func newHub(pushes *outbox, ks *engine.Keyspace, m *member) hub {
 		channels: map[string][]*conn{}, patterns: map[string][]*conn{}, shards: map[string][]*conn{}}
 }
 
-// subscriptions are the channels of one connection.
-type subscriptions struct {
-	channels, patterns, shards map[string]struct{}
-}
-
-func (u *subscriptions) count() int {
-	if u == nil {
-		return 0
-	}
-	return len(u.channels) + len(u.patterns) + len(u.shards)
-}
-
 // space is one of the three name spaces: channels, patterns and shard channels.
 type space struct {
 	all                    map[string][]*conn
@@ -75,21 +64,21 @@ func (h *hub) space(i int) space {
 
 // subscribedNames returns the channels or patterns of space i to which the connection is subscribed.
 func (c *conn) subscribedNames(i int) map[string]struct{} {
-	if c.subs == nil {
-		c.subs = &subscriptions{map[string]struct{}{}, map[string]struct{}{}, map[string]struct{}{}}
+	if c.Subs == nil {
+		c.Subs = session.NewSubscriptions()
 	}
-	return [...]map[string]struct{}{c.subs.channels, c.subs.patterns, c.subs.shards}[i]
+	return [...]map[string]struct{}{c.Subs.Channels, c.Subs.Patterns, c.Subs.Shards}[i]
 }
 
 // subscriptionCount returns the number of subscriptions that a confirmation shows. Shard channels are counted apart.
 func (c *conn) subscriptionCount(i int) int {
-	if c.subs == nil {
+	if c.Subs == nil {
 		return 0
 	}
 	if i == shardSpace {
-		return len(c.subs.shards)
+		return len(c.Subs.Shards)
 	}
-	return len(c.subs.channels) + len(c.subs.patterns)
+	return len(c.Subs.Channels) + len(c.Subs.Patterns)
 }
 
 func (h *hub) add(c *conn, i int, name []byte) {
@@ -123,13 +112,13 @@ func (h *hub) remove(c *conn, i int, name string) {
 
 func (h *hub) unsubscribeAll(c *conn) {
 	for i := range 3 {
-		if c.subs != nil {
+		if c.Subs != nil {
 			for _, name := range sortedNames(c.subscribedNames(i)) {
 				h.remove(c, i, name)
 			}
 		}
 	}
-	c.subs = nil
+	c.Subs = nil
 }
 
 func sortedNames[V any](m map[string]V) []string {
@@ -182,6 +171,9 @@ func (h *hub) publishShard(channel, payload []byte) int {
 	return len(list)
 }
 
+// awaitsEvents reports whether c has subscribed to keyspace events.
+func (c *conn) awaitsEvents() bool { return c.flags&asksSentinel == 0 && c.Subs.HasEvents() }
+
 func appendEventChannel(dst []byte, prefix string, db int) []byte {
 	dst = append(dst, prefix...)
 	dst = strconv.AppendInt(dst, int64(db), 10)
@@ -195,12 +187,12 @@ func (h *hub) publishEvent(e engine.Event, key []byte) {
 		h.event = appendEventChannel(h.event[:0], "__keyspace@", e.DB)
 		h.event = append(h.event, key...)
 		h.name = append(h.name[:0], e.Name...)
-		h.publish(h.event, h.name)
+		h.sendEvent(h.name)
 	}
 	if selected&engine.EventKeyevent != 0 {
 		h.event = appendEventChannel(h.event[:0], "__keyevent@", e.DB)
 		h.event = append(h.event, e.Name...)
-		h.publish(h.event, key)
+		h.sendEvent(key)
 	}
 	if e.Class == engine.EventHash {
 		h.publishFields(e, key)

@@ -80,14 +80,14 @@ func (l *liveQueries) admit(x *command.Ctx, space int) (calls []live.Call, err e
 	if calls == nil {
 		return nil, nil
 	}
-	return calls, l.Admit(live.Scope{User: x.Client.(*conn).user.Name, DB: x.DB.Index()}, calls)
+	return calls, l.Admit(live.Scope{User: x.Client.(*conn).User.Name, DB: x.DB.Index()}, calls)
 }
 
 func (l *liveQueries) subscribe(c *conn, space int, name []byte, call live.Call) {
 	if c.live == nil {
 		c.live = &live.Subscriber{Conn: (*liveConn)(c)}
 	}
-	l.Subscribe(c.live, live.Channel{Name: string(name), Sharded: space == shardSpace}, live.Scope{User: c.user.Name, DB: c.db.Index()}, call)
+	l.Subscribe(c.live, live.Channel{Name: string(name), Sharded: space == shardSpace}, live.Scope{User: c.User.Name, DB: c.DB.Index()}, call)
 }
 
 // slotOf returns the slot of the keys that a SUBSCRIBE's live channels name, noSlot or crossSlot.
@@ -116,10 +116,10 @@ func (l *liveQueries) subscribes(x *command.Ctx) bool {
 // userChanged lets the queries of c continue with its new permissions.
 func (l *liveQueries) userChanged(c *conn) {
 	for _, sub := range slices.Collect(maps.Values(c.live.Subscriptions)) {
-		if q := sub.Query(); !c.authed {
+		if q := sub.Query(); c.Anonymous {
 			l.end(c, sub.Channel, command.ErrNoAuth.Error())
-		} else if q.User != c.user.Name {
-			l.Subscribe(c.live, sub.Channel, live.Scope{User: c.user.Name, DB: q.DB}, q.Call)
+		} else if q.User != c.User.Name {
+			l.Subscribe(c.live, sub.Channel, live.Scope{User: c.User.Name, DB: q.DB}, q.Call)
 		}
 	}
 }
@@ -192,6 +192,14 @@ func (lc *liveConn) Send(ch live.Channel, message []byte, turn uint64) {
 	c.s.clients.limitOutput(c)
 }
 
+func (lc *liveConn) End(ch live.Channel, why string) {
+	if c := (*conn)(lc); c.executing() { // a message would split its reply
+		c.s.clients.close(c)
+	} else {
+		c.s.live.end(c, ch, why)
+	}
+}
+
 // liveRunner implements live.Host. It calls functions as a client that is not among the clients.
 type liveRunner struct {
 	s      *Server
@@ -204,8 +212,8 @@ func (r *liveRunner) Now() int64 { return r.s.env.Nanotime() }
 func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	s := r.s
 	if r.client == nil {
-		r.client = s.newConn(-1)
-		r.client.name, r.client.addr, r.client.laddr, r.client.flags = "live-query", "live:0", "live:0", runsLive
+		r.client = s.newConn()
+		r.client.Name, r.client.Addr, r.client.laddr, r.client.flags = "live-query", "live:0", "live:0", runsLive
 	}
 	user := s.acl.users[q.User]
 	if user == nil || s.paused.until != 0 && s.paused.all || s.ending.stopped {
@@ -219,8 +227,8 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	if err != nil { // FCALL_RO is renamed
 		return live.Result{Err: err}
 	}
-	c.db, c.last, c.slot = s.ks.DB(q.DB), spec, noSlot
-	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.db, c, spec, q.Args, &c.out, command.FromClient
+	c.DB, c.last, c.slot = s.ks.DB(q.DB), spec, noSlot
+	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, q.Args, &c.out, command.FromClient
 	if err := command.Check(x); err != nil {
 		return live.Result{Err: err, Retry: err == errPark || err == command.ErrLoading}
 	}

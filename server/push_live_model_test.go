@@ -24,6 +24,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -79,7 +80,7 @@ func (c *liveClient) do(args ...string) (reply.Value, error) {
 	for _, a := range args {
 		words = append(words, []byte(a))
 	}
-	c.SetDeadline(time.Now().Add(10 * time.Second))
+	c.SetDeadline(time.Now().Add(testwait.Timeout))
 	defer c.SetDeadline(time.Time{})
 	if _, err := c.Write(appendCall(nil, words...)); err != nil {
 		return reply.Value{}, err
@@ -134,7 +135,7 @@ type liveModel struct {
 var liveKeys = []string{"{a}", "{b}"}
 
 func newLiveModel(t *testing.T, seed int, addrs []string) *liveModel {
-	m := &liveModel{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 0)), addrs: addrs, timeout: 30 * time.Second,
+	m := &liveModel{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 0)), addrs: addrs, timeout: testwait.Timeout,
 		conns: map[string]*liveClient{}}
 	t.Cleanup(m.dropConns)
 	return m
@@ -221,7 +222,7 @@ func (m *liveModel) start() {
 }
 
 func (m *liveModel) watch(w *liveWatcher, rng *rand.Rand) {
-	retry := time.NewTicker(20 * time.Millisecond)
+	retry := time.NewTicker(testwait.Workload(20 * time.Millisecond))
 	defer retry.Stop()
 	for addr, done := "", false; !done; <-retry.C {
 		if addr == "" {
@@ -281,10 +282,9 @@ func (m *liveModel) listen(w *liveWatcher, c *liveClient, rng *rand.Rand) (moved
 
 // converge returns an error if a subscriber stays at another value than FCALL_RO's.
 func (m *liveModel) converge() error {
-	poll := time.NewTicker(2 * time.Millisecond)
-	defer poll.Stop()
 	for _, w := range m.watchers {
-		for end := time.Now().Add(m.timeout); ; <-poll.C {
+		var err error
+		for range testwait.PollsWithin(m.timeout) {
 			v := m.do(w.user, w.key, "FCALL_RO", "view", "1", w.key, w.view)
 			want := map[string]any{"value": asJSON(v)}
 			if v.Kind == '-' {
@@ -294,11 +294,13 @@ func (m *liveModel) converge() error {
 			got := w.last
 			w.mu.Unlock()
 			if reflect.DeepEqual(got, want) {
+				err = nil
 				break
 			}
-			if time.Now().After(end) {
-				return fmt.Errorf("step %d: %s of %s stays at %v for %s, want %v", m.step, w.view, w.key, got, w.user, want)
-			}
+			err = fmt.Errorf("step %d: %s of %s stays at %v for %s, want %v", m.step, w.view, w.key, got, w.user, want)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -25,8 +25,8 @@ type monitors struct {
 // start makes the client a monitor: it gets a line for every command that runs.
 func (m *monitors) start(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	if c.flags&monitoring == 0 {
-		c.flags |= monitoring
+	if !c.Monitoring {
+		c.Monitoring = true
 		m.all = append(m.all, c)
 	}
 	x.Reply.Status("OK")
@@ -37,7 +37,7 @@ func (m *monitors) start(x *command.Ctx) error {
 func (m *monitors) refusal(c *conn, spec *command.Spec) error {
 	flags := spec.Flags
 	if spec == m.specs.exec {
-		flags |= c.tx.flags
+		flags |= c.Tx.Flags
 	}
 	if flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {
 		return command.Error("ERR Replica can't interact with the keyspace")
@@ -46,10 +46,10 @@ func (m *monitors) refusal(c *conn, spec *command.Spec) error {
 }
 
 func (m *monitors) stop(c *conn) {
-	if c.flags&monitoring == 0 {
+	if !c.Monitoring {
 		return
 	}
-	c.flags &^= monitoring
+	c.Monitoring = false
 	if i := slices.Index(m.all, c); i >= 0 {
 		m.all = slices.Delete(m.all, i, i+1)
 	}
@@ -61,15 +61,15 @@ func (m *monitors) stop(c *conn) {
 // monitorName returns the client's name in the output of MONITOR.
 func (c *conn) monitorName() string {
 	if c.unix {
-		return "unix:" + c.addr[:len(c.addr)-len(":0")]
+		return "unix:" + c.Addr[:len(c.Addr)-len(":0")]
 	}
-	return c.addr
+	return c.Addr
 }
 
 // script shows the monitors a call of a script before it runs, and so before the commands that it calls.
 func (m *monitors) script(c *conn, spec *command.Spec, args [][]byte) {
 	if m.all != nil && spec.Flags&command.SkipMonitor != 0 && spec.Group == command.GroupScripting {
-		m.feed(c.db, c.monitorName(), spec, args)
+		m.feed(c.DB, c.monitorName(), spec, args)
 	}
 }
 

@@ -170,7 +170,7 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	key = o.save(key)
 	every := invalidation{c: c, prefix: prefix, any: true}
 	p := l.told[every]
-	if p != nil && c.tracking.bcast {
+	if p != nil && c.Tracking.Bcast {
 		p.keys = append(p.keys, key)
 		c.queued += 14 + len(key)
 	} else {
@@ -185,14 +185,14 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 // turn seq is durable. Without keys it stands for all keys.
 func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
 	to := c
-	if t := c.tracking; t != nil && t.redirect != 0 {
-		if to = o.clients.byID[t.redirect]; to == nil {
-			if !t.broken && c.out.RESP3 {
+	if t := c.Tracking; t != nil && t.Redirect != 0 {
+		if to = o.clients.byID[t.Redirect]; to == nil {
+			if !t.Broken && c.out.RESP3 {
 				c.out.Push(2)
 				c.out.BulkString("tracking-redir-broken")
-				c.out.Int(int64(t.redirect))
+				c.out.Int(int64(t.Redirect))
 			}
-			t.broken = true
+			t.Broken = true
 			return
 		}
 	}
@@ -202,7 +202,7 @@ func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
 	case w.RESP3:
 		w.Push(2)
 		w.BulkString("invalidate")
-	case to != c && to.subs != nil && to.subscribed("__redis__:invalidate"):
+	case to != c && to.Subs != nil && to.subscribed("__redis__:invalidate"):
 		w.Push(3)
 		w.BulkString("message")
 		w.BulkString("__redis__:invalidate")

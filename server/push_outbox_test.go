@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/transport"
 )
 
 // TestMessagesOfOneUnitAreBounded: a client that will be closed for its output gets no more messages, all count for the unit, and what is
@@ -17,7 +18,7 @@ func TestMessagesOfOneUnitAreBounded(t *testing.T) {
 	s := &Server{ks: ks, config: config.New(ks)}
 	s.wire()
 	s.config.OutputLimits[config.ClassPubSub].Hard = 1 << 20
-	c := &conn{s: s}
+	c := &conn{s: s, transport: transport.None{}}
 	s.hub.add(c, channelSpace, []byte("news"))
 	s.hub.add(c, patternSpace, []byte("n*"))
 	ks.BeginTurn(1)

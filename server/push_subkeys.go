@@ -26,7 +26,7 @@ func (h *hub) publishFields(e engine.Event, key []byte) {
 		prefix := len(h.event)
 		h.ks.EachEventField(func(field []byte) {
 			h.event = append(h.event[:prefix], field...)
-			h.publish(h.event, h.name)
+			h.sendEvent(h.name)
 		})
 	}
 	if selected&engine.EventSubkeyspaceEvent != 0 {
@@ -41,7 +41,7 @@ func (h *hub) publishFieldList(message []byte) {
 	prefix := len(message)
 	h.ks.EachEventField(func(field []byte) { message = append(appendWithLength(message, field), ',') })
 	if len(message) > prefix {
-		h.publish(h.event, message[:len(message)-1])
+		h.sendEvent(message[:len(message)-1])
 	}
 	if cap(message) <= keepOutput {
 		h.name = message

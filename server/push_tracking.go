@@ -7,20 +7,12 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // Clients can cache keys, and are told when they change. In the default mode, the server remembers which
 // keys a client has read. It tells the client once when one of them changes. In broadcast mode, the server
 // remembers nothing. It tells the client of every changed key that has one of the client's prefixes.
-
-// tracking is the state of one tracking client.
-type tracking struct {
-	bcast, optIn, optOut, noLoop bool
-	caching                      bool // CLIENT CACHING was called for the next command
-	broken                       bool // the client that gets the redirected messages is gone
-	redirect                     uint64
-	prefixes                     []string
-}
 
 // tracker has the clients that have read each key. As in Redis, databases are not told apart.
 type tracker struct {
@@ -40,14 +32,14 @@ type tracker struct {
 func (tr *tracker) active() bool { return tr.count > 0 || len(tr.keys) > 0 }
 
 func (tr *tracker) stop(c *conn) {
-	if c.tracking == nil {
+	if c.Tracking == nil {
 		return
 	}
 	delete(tr.bcast, c)
-	for _, p := range c.tracking.prefixes {
+	for _, p := range c.Tracking.Prefixes {
 		c.names -= nameSize(len(p))
 	}
-	c.tracking = nil
+	c.Tracking = nil
 	tr.count--
 }
 
@@ -63,19 +55,19 @@ func (tr *tracker) clientTracking(x *command.Ctx) error {
 		if err := checkTracking(c, &next); err != nil {
 			return err
 		}
-		if next.bcast && len(next.prefixes) == 0 && c.tracking == nil {
-			next.prefixes = []string{""}
+		if next.Bcast && len(next.Prefixes) == 0 && c.Tracking == nil {
+			next.Prefixes = []string{""}
 		}
-		for _, p := range next.prefixes {
+		for _, p := range next.Prefixes {
 			c.names += nameSize(len(p))
 		}
-		if c.tracking == nil {
+		if c.Tracking == nil {
 			tr.count++
 		} else {
-			next.prefixes = append(c.tracking.prefixes, next.prefixes...)
+			next.Prefixes = append(c.Tracking.Prefixes, next.Prefixes...)
 		}
-		c.tracking = &next
-		if next.bcast {
+		c.Tracking = &next
+		if next.Bcast {
 			tr.bcast[c] = struct{}{}
 		}
 	case x.Is(2, "off"):
@@ -87,12 +79,12 @@ func (tr *tracker) clientTracking(x *command.Ctx) error {
 	return nil
 }
 
-func (tr *tracker) parse(x *command.Ctx) (t tracking, err error) {
+func (tr *tracker) parse(x *command.Ctx) (t session.Tracking, err error) {
 	for i := 3; i < len(x.Args); i++ {
 		more := i+1 < len(x.Args)
 		switch {
 		case x.Is(i, "redirect") && more:
-			if t.redirect != 0 {
+			if t.Redirect != 0 {
 				return t, command.Error("ERR A client can only redirect to a single other client")
 			}
 			i++
@@ -103,18 +95,18 @@ func (tr *tracker) parse(x *command.Ctx) (t tracking, err error) {
 			if !x.Client.(*conn).sees(tr.clients.byID[uint64(id)]) {
 				return t, command.Error("ERR The client ID you want redirect to does not exist")
 			}
-			t.redirect = uint64(id)
+			t.Redirect = uint64(id)
 		case x.Is(i, "bcast"):
-			t.bcast = true
+			t.Bcast = true
 		case x.Is(i, "optin"):
-			t.optIn = true
+			t.OptIn = true
 		case x.Is(i, "optout"):
-			t.optOut = true
+			t.OptOut = true
 		case x.Is(i, "noloop"):
-			t.noLoop = true
+			t.NoLoop = true
 		case x.Is(i, "prefix") && more:
 			i++
-			t.prefixes = append(t.prefixes, string(x.Args[i]))
+			t.Prefixes = append(t.Prefixes, string(x.Args[i]))
 		default:
 			return t, command.ErrSyntax
 		}
@@ -123,33 +115,33 @@ func (tr *tracker) parse(x *command.Ctx) (t tracking, err error) {
 }
 
 // checkTracking refuses combinations of options that make no sense.
-func checkTracking(c *conn, t *tracking) error {
-	old := c.tracking
+func checkTracking(c *conn, t *session.Tracking) error {
+	old := c.Tracking
 	switch {
-	case !t.bcast && len(t.prefixes) > 0:
+	case !t.Bcast && len(t.Prefixes) > 0:
 		return command.Error("ERR PREFIX option requires BCAST mode to be enabled")
-	case old != nil && old.bcast != t.bcast:
+	case old != nil && old.Bcast != t.Bcast:
 		return command.Error("ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +
 			"and then re-enabling it with a different mode.")
-	case t.bcast && (t.optIn || t.optOut):
+	case t.Bcast && (t.OptIn || t.OptOut):
 		return command.Error("ERR OPTIN and OPTOUT are not compatible with BCAST")
-	case t.optIn && t.optOut:
+	case t.OptIn && t.OptOut:
 		return command.Error("ERR You can't specify both OPTIN mode and OPTOUT mode")
-	case old != nil && (t.optIn && old.optOut || t.optOut && old.optIn):
+	case old != nil && (t.OptIn && old.OptOut || t.OptOut && old.OptIn):
 		return command.Error("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
 			"and then re-enabling it with a different mode.")
 	}
 	overlap := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
-	for i, p := range t.prefixes {
+	for i, p := range t.Prefixes {
 		if old != nil {
-			for _, q := range old.prefixes {
+			for _, q := range old.Prefixes {
 				if overlap(p, q) {
 					return command.Error("ERR Prefix '" + p + "' overlaps with an existing prefix '" + q + "'. " +
 						"Prefixes for a single client must not overlap.")
 				}
 			}
 		}
-		for _, q := range t.prefixes[i+1:] {
+		for _, q := range t.Prefixes[i+1:] {
 			if overlap(p, q) {
 				return command.Error("ERR Prefix '" + p + "' overlaps with another provided prefix '" + q + "'. " +
 					"Prefixes for a single client must not overlap.")
@@ -161,31 +153,31 @@ func checkTracking(c *conn, t *tracking) error {
 
 func clientCaching(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	t := c.tracking
+	t := c.Tracking
 	if t == nil {
 		return command.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with " +
 			"OPTIN or OPTOUT mode enabled")
 	}
 	switch {
 	case x.Is(2, "yes"):
-		if !t.optIn {
+		if !t.OptIn {
 			return command.Error("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
 		}
 	case x.Is(2, "no"):
-		if !t.optOut {
+		if !t.OptOut {
 			return command.Error("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
 		}
 	default:
 		return command.ErrSyntax
 	}
-	t.caching = true
+	t.Caching = true
 	x.Reply.Status("OK")
 	return nil
 }
 
 func clientGetRedir(x *command.Ctx) error {
-	if t := x.Client.(*conn).tracking; t != nil {
-		x.Reply.Int(int64(t.redirect))
+	if t := x.Client.(*conn).Tracking; t != nil {
+		x.Reply.Int(int64(t.Redirect))
 	} else {
 		x.Reply.Int(-1)
 	}
@@ -193,25 +185,25 @@ func clientGetRedir(x *command.Ctx) error {
 }
 
 func clientTrackingInfo(x *command.Ctx) error {
-	t, r := x.Client.(*conn).tracking, x.Reply
+	t, r := x.Client.(*conn).Tracking, x.Reply
 	var flags []string
 	redirect := int64(-1)
 	if t == nil {
-		flags, t = []string{"off"}, &tracking{}
+		flags, t = []string{"off"}, &session.Tracking{}
 	} else {
 		flags = []string{"on"}
-		redirect = int64(t.redirect)
+		redirect = int64(t.Redirect)
 		for _, f := range []struct {
 			on   bool
 			name string
 		}{
-			{t.bcast, "bcast"},
-			{t.optIn, "optin"},
-			{t.caching && t.optIn, "caching-yes"},
-			{t.optOut, "optout"},
-			{t.caching && t.optOut, "caching-no"},
-			{t.noLoop, "noloop"},
-			{t.broken, "broken_redirect"},
+			{t.Bcast, "bcast"},
+			{t.OptIn, "optin"},
+			{t.Caching && t.OptIn, "caching-yes"},
+			{t.OptOut, "optout"},
+			{t.Caching && t.OptOut, "caching-no"},
+			{t.NoLoop, "noloop"},
+			{t.Broken, "broken_redirect"},
 		} {
 			if f.on {
 				flags = append(flags, f.name)
@@ -227,8 +219,8 @@ func clientTrackingInfo(x *command.Ctx) error {
 	r.BulkString("redirect")
 	r.Int(redirect)
 	r.BulkString("prefixes")
-	r.Array(len(t.prefixes))
-	for _, p := range t.prefixes {
+	r.Array(len(t.Prefixes))
+	for _, p := range t.Prefixes {
 		r.BulkString(p)
 	}
 	return nil
@@ -237,14 +229,14 @@ func clientTrackingInfo(x *command.Ctx) error {
 // recordRead records the keys that a tracking client's command has read. It runs when the command has ended.
 // For a script, the keys of the commands that it calls count, not the keys that it was given.
 func (tr *tracker) recordRead(c *conn, x *command.Ctx) {
-	t := c.tracking
-	if t == nil || t.bcast {
+	t := c.Tracking
+	if t == nil || t.Bcast {
 		return
 	}
 	if x.Spec.Flags&command.ReadOnly == 0 || x.Spec.Flags&command.PubSub != 0 || x.Spec.Group == command.GroupScripting {
 		return
 	}
-	if t.optIn && !t.caching || t.optOut && t.caching {
+	if t.OptIn && !t.Caching || t.OptOut && t.Caching {
 		return
 	}
 	tr.invalidateTouched() // the client has read what the unit wrote before
@@ -252,7 +244,7 @@ func (tr *tracker) recordRead(c *conn, x *command.Ctx) {
 	tr.refs = refs
 	for _, ref := range refs {
 		key := x.Args[ref.Arg]
-		if x.Owner() != "" && !c.user.MayUseKey(nil, nil, key, command.RO|command.Access) { // an invalidation would name it
+		if x.Owner() != "" && !c.User.MayUseKey(nil, nil, key, command.RO|command.Access) { // an invalidation would name it
 			continue
 		}
 		ids := tr.keys[string(key)]
@@ -270,8 +262,8 @@ func (c *conn) TrackRead(x *command.Ctx) { c.s.tracked.recordRead(c, x) }
 
 // forgetCaching ends CLIENT CACHING, which holds for one command (or one transaction).
 func (c *conn) forgetCaching(spec *command.Spec) {
-	if t := c.tracking; t != nil && c.flags&inMulti == 0 && (spec.Parent() == nil || spec.Parent().Name != "client") {
-		t.caching = false
+	if t := c.Tracking; t != nil && !c.Tx.Open && (spec.Parent() == nil || spec.Parent().Name != "client") {
+		t.Caching = false
 	}
 }
 
@@ -295,7 +287,7 @@ func (tr *tracker) invalidate(key []byte) {
 		delete(tr.keys, string(key))
 		for _, id := range sortedIDs(ids) {
 			c := tr.clients.byID[id]
-			if c == nil || c.tracking == nil || c.tracking.bcast || c.tracking.noLoop && c == tr.running.client {
+			if c == nil || c.Tracking == nil || c.Tracking.Bcast || c.Tracking.NoLoop && c == tr.running.client {
 				continue
 			}
 			tr.pushes.invalidate(c, key, "")
@@ -305,10 +297,10 @@ func (tr *tracker) invalidate(key []byte) {
 		return
 	}
 	for _, c := range tr.clients.all {
-		if _, ok := tr.bcast[c]; !ok || c.tracking.noLoop && c == tr.running.client {
+		if _, ok := tr.bcast[c]; !ok || c.Tracking.NoLoop && c == tr.running.client {
 			continue
 		}
-		for _, p := range c.tracking.prefixes {
+		for _, p := range c.Tracking.Prefixes {
 			if strings.HasPrefix(string(key), p) {
 				tr.pushes.invalidate(c, key, p)
 			}
@@ -329,14 +321,14 @@ func sortedIDs(ids map[uint64]struct{}) []uint64 {
 func (tr *tracker) invalidateAll() {
 	clear(tr.keys)
 	for _, c := range tr.clients.all {
-		if c.tracking != nil && c.flags&asksSentinel == 0 {
+		if c.Tracking != nil && c.flags&asksSentinel == 0 {
 			tr.pushes.queue(push{c: c, kind: "flush"})
 		}
 	}
 }
 
 func (c *conn) subscribed(channel string) bool {
-	_, ok := c.subs.channels[channel]
+	_, ok := c.Subs.Channels[channel]
 	return ok
 }
 
@@ -352,7 +344,7 @@ func (tr *tracker) trim() {
 			return
 		}
 		for id := range ids {
-			if c := tr.clients.byID[id]; c != nil && c.tracking != nil && !c.tracking.bcast {
+			if c := tr.clients.byID[id]; c != nil && c.Tracking != nil && !c.Tracking.Bcast {
 				tr.pushes.invalidate(c, []byte(key), "")
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/internal/testutil/crashfs"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server/logs"
 )
@@ -158,7 +159,7 @@ func TestWhatWasAcceptedLoadsAgain(t *testing.T) {
 	if testing.Short() {
 		seeds = 3 // one for each place that holds users
 	}
-	for seed := range seeds {
+	for seed := range testseed.Range(seeds) {
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testReloads(t, seed) }) { // a test of its own lets go of its servers
 			return
 		}

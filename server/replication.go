@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/internal/replication"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -88,7 +89,7 @@ func (h *replicationHost) UnblockWriters() {
 // CollectMessages subscribes a closed connection, whose messages are queued and rolled back like any others, but never sent.
 func (h *replicationHost) CollectMessages(on bool) {
 	if h.hub.replicas = nil; on {
-		h.hub.replicas = &conn{flags: closed}
+		h.hub.replicas = &conn{flags: closed, transport: transport.None{}}
 	}
 }
 
@@ -102,10 +103,10 @@ func (h *replicationHost) EachMessage(visit func(kind string, channel, payload [
 
 func (h *replicationHost) BeginReplay(primary string, db int) replication.Conn {
 	if h.primary == nil {
-		h.primary = h.server().newConn(-1)
+		h.primary = h.server().newConn()
 		h.primary.setUser(h.acl.newDefaultUser(), true) // with all permissions, which SORT BY needs
 	}
-	h.primary.db, h.primary.addr = h.ks.DB(db), primary
+	h.primary.DB, h.primary.Addr = h.ks.DB(db), primary
 	h.running.client, h.running.replyAt = h.primary, 0
 	return (*replicaConn)(h.primary)
 }
@@ -122,10 +123,10 @@ func (c *conn) isReplica() bool { return c.replica != nil && c.replica.Attached(
 type replicaConn conn
 
 func (c *replicaConn) Client() command.Client         { return (*conn)(c) }
-func (c *replicaConn) Addr() string                   { return c.addr }
-func (c *replicaConn) DB() *engine.DB                 { return c.db }
+func (c *replicaConn) Addr() string                   { return c.Session.Addr }
+func (c *replicaConn) DB() *engine.DB                 { return c.Session.DB }
 func (c *replicaConn) Replica() **replication.Replica { return &c.replica }
-func (c *replicaConn) Protect()                       { c.flags |= noEvict }
+func (c *replicaConn) Protect()                       { c.NoEvict = true }
 func (c *replicaConn) LastActive() int64              { return c.active }
 func (c *replicaConn) Output() *resp.Writer           { return &c.out }
 func (c *replicaConn) Wrote()                         { c.s.clients.wrote((*conn)(c)) }
@@ -136,12 +137,12 @@ func (c *replicaConn) CloseAfterOutput()              { c.flags |= closeAfter }
 func (c *replicaConn) Closed() bool                   { return c.flags&closed != 0 }
 
 func (c *replicaConn) Dedicated() bool {
-	return c.flags&(monitoring|replyOff|replySkip) == 0 && c.subs.count() == 0 && c.tracking == nil
+	return !c.Monitoring && !c.Replies.Silent() && c.Subs.Count() == 0 && c.Tracking == nil
 }
 
 func (c *replicaConn) Socket() int {
 	if c.unix {
 		return -1
 	}
-	return c.fd
+	return c.socket.FD()
 }

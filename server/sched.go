@@ -18,7 +18,7 @@ import (
 // commands get a fixed share of the time (sched_throttle.go). A script or command that runs for long is preempted, and the
 // same rules apply in the nested turn (sched_preempt.go).
 //
-// make bench-scheduler has a load for each rule, and docs/internals/bench.md the result without it.
+// make bench-scheduler has a load for each rule, and docs/internals/bench-method.md the result without it.
 
 const (
 	longCommand = int64(250 * time.Microsecond)
@@ -58,7 +58,7 @@ func (sc *scheduler) classify(c *conn, nanos int64) {
 	}
 	c.flags &^= isSlow
 	if c.flags&isBulk == 0 {
-		sc.bulk.others = sc.clock.UptimeNanos
+		sc.bulk.others = max(sc.bulk.others, sc.clock.UptimeNanos)
 	}
 }
 
@@ -142,6 +142,10 @@ func (sc *scheduler) mustYield(c *conn) bool {
 		return false
 	}
 	c.flags |= isLagging
+	if c.in.Pending() > 0 {
+		c.socket.LimitUnsent() // or the loop would make megabytes of replies that the client may never read
+	}
+	c.awaitThread()
 	return true
 }
 

@@ -28,7 +28,7 @@ var errStopped = errors.New("the server is shutting down")
 const cpuYield = 50_000
 
 // yieldCPU leaves the CPU to other processes for that long.
-func (s *Server) yieldCPU() { s.sockets.poll.Rest(0, cpuYield) }
+func (s *Server) yieldCPU() { s.sockets.Rest(0, cpuYield) }
 
 // pollBusy runs a restricted turn from inside a running script. Commands that are allowed while a script is
 // busy run. All others get refusal, a BUSY error. The script's time, keyspace and unit stay as they are.
@@ -60,7 +60,7 @@ func (s *Server) pollWhileLoading() error {
 }
 
 func (s *Server) restrictedTurn(wait int) error {
-	events, err := s.sockets.poll.Wait(s.busy.events[:0], wait)
+	events, err := s.sockets.Wait(s.busy.events[:0], wait)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (s *Server) handleRestricted(ev poll.Event) (left bool) {
 			s.busy.console.ready(ev)
 			return c.flags&closed != 0
 		}
-		if ev.Writable && c != s.running.client {
+		if ev.Writable {
 			s.clients.writable(c)
 		}
 		if ev.Readable {

@@ -2,12 +2,15 @@ package server
 
 import (
 	"fmt"
+	"net"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -52,6 +55,7 @@ func TestLongPipelineLetsOthersIn(t *testing.T) {
 func slowReader(t *testing.T, more string) (slow, other *wire) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
 	slow, other = newWire(t, dialNet(t, s.Addr())), newWire(t, dialNet(t, s.Addr()))
+	slow.conn.(*net.TCPConn).SetReadBuffer(128 << 10) // whatever the machine's default is
 	id := strings.Trim(slow.do("CLIENT ID"), ":")
 	other.do("SET big " + strings.Repeat("x", 100_000))
 	if _, err := slow.conn.Write([]byte(strings.Repeat("GET big\r\n", 1000) + more)); err != nil {
@@ -65,7 +69,7 @@ func slowReader(t *testing.T, more string) (slow, other *wire) {
 		n, _ := strconv.Atoi(m[1])
 		return n
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; {
+	for deadline := time.Now().Add(testwait.Timeout); ; {
 		list := other.do("CLIENT LIST ID " + id)
 		if n := number(list, "tot-mem"); n > 1<<20 {
 			t.Fatalf("the client takes %d bytes", n)
@@ -93,19 +97,26 @@ func TestSlowReader(t *testing.T) {
 	}
 }
 
+func TestSlowReaderLeavesLittleInTheKernel(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("not applicable: only Linux refuses writes beyond TCP_NOTSENT_LOWAT")
+	}
+	_, other := slowReader(t, "")
+	calls := regexp.MustCompile(`cmdstat_get:calls=(\d+)`).FindStringSubmatch(other.do("INFO commandstats"))
+	if n, _ := strconv.Atoi(calls[1]); n > 15 {
+		t.Errorf("%d replies of 100 KB were made for a client that reads none, want at most 15", n)
+	}
+}
+
 // TestCommandsOfAClientThatHasGone: whatever a client has sent runs, even if it closes the connection without reading.
 func TestCommandsOfAClientThatHasGone(t *testing.T) {
 	slow, other := slowReader(t, strings.Repeat("INCR n\r\n", 5000))
 	slow.conn.Close()
-	for deadline := time.Now().Add(30 * time.Second); other.do("GET n") != `"5000"`; {
-		if time.Now().After(deadline) {
-			t.Fatal("n is ", other.do("GET n"))
-		}
+	if !testwait.Until(func() bool { return other.do("GET n") == `"5000"` }) {
+		t.Fatal("n is ", other.do("GET n"))
 	}
-	for deadline := time.Now().Add(30 * time.Second); strings.Count(other.do("CLIENT LIST"), "id=") > 1; {
-		if time.Now().After(deadline) {
-			t.Fatal("the connection is left")
-		}
+	if !testwait.Until(func() bool { return strings.Count(other.do("CLIENT LIST"), "id=") <= 1 }) {
+		t.Fatal("the connection is left")
 	}
 }
 
@@ -119,7 +130,7 @@ func TestRoomForAClientThatHasGone(t *testing.T) {
 		c.in.Keep()
 		s.clients.resumeLater(c)
 		s.clients.hangUp(c)
-		s.handle(poll.Event{FD: c.fd, Readable: true, Writable: true})
+		s.handle(poll.Event{FD: c.socket.FD(), Readable: true, Writable: true})
 		if c.flags&(hungUp|closed) != hungUp {
 			t.Error("the client's commands do not run any more")
 		}

@@ -112,7 +112,7 @@ func (s *Server) othersWait(wait int, short bool) bool {
 	if wait > 0 {
 		wait = min(wait, s.timeout(nested, s.clock.Since()))
 	}
-	l.events, _ = s.sockets.poll.Wait(l.events[:0], wait)
+	l.events, _ = s.sockets.Wait(l.events[:0], wait)
 	kept := l.events[:0]
 	for _, ev := range l.events {
 		if c := s.clients.at(ev.FD); c == nil || !c.executing() && !(short && c.flags&isSlow != 0) || s.busy.console.of(c) {
@@ -227,7 +227,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	if c == nil {
 		return
 	}
-	c.db = db
+	c.DB = db
 	c.takeBack(max(from, c.sent))
 	if w := c.wait; w != nil { // a blocking command stays blocked
 		s.preempt.blocks = append(s.preempt.blocks, w)
@@ -268,17 +268,7 @@ func (s *Server) refuseOverdue() {
 		if !y.waits() {
 			continue // it was on the list twice: CLIENT UNPAUSE has tried it again meanwhile
 		}
-		c := y.c
-		spec, _ := s.table.Resolve(c.paused)
-		c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
-		if spec != nil {
-			spec.Usage().Rejected++
-		}
-		from := len(c.out.Buf)
-		s.reject(c, spec, s.scripts.BusyError().Error())
-		dropReply(c, from)
-		s.clients.wrote(c)
-		s.clients.resumeLater(c)
+		y.c.refusePostponed(s.scripts.BusyError().Error())
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // These tests run a script that goes on until a client subscribes to the channel "go". So it is certain that the commands
@@ -90,6 +91,14 @@ func TestWhatReadsAllWaitsForAScript(t *testing.T) {
 	}
 }
 
+// skipTime moves the clock that times scripts ahead.
+func skipTime(s *Server, d time.Duration) {
+	s.Do(func() {
+		now := s.env.Nanotime
+		s.env.Nanotime = func() int64 { return now() + int64(d) }
+	})
+}
+
 // withConfig starts a server with these parameters.
 func withConfig(t *testing.T, config map[string]string) *Server {
 	return startServer(t, func(o *Options) {
@@ -101,7 +110,7 @@ func withConfig(t *testing.T, config map[string]string) *Server {
 
 // However many slow scripts begin at once, and though nobody knows yet that they are slow, others are served.
 func TestOthersAreServedBesideManySlowScripts(t *testing.T) {
-	s := startServer(t, nil)
+	s := withConfig(t, map[string]string{"busy-reply-threshold": "3600000"})
 	var slow []*wire
 	c := newWire(t, s.Dial())
 	for i := range 10 {
@@ -320,7 +329,9 @@ func TestCommandsReadTogetherWithALongScript(t *testing.T) {
 				c.expect("PING", "PONG")
 				clients = append(clients, c)
 			}
-			clients[0].send("DEBUG SLEEP 0.1") // meanwhile all others send
+			held, release := make(chan struct{}), make(chan struct{})
+			go s.Do(func() { close(held); <-release }) // meanwhile the clients send
+			<-held
 			for i, c := range clients[1:] {
 				if i == 4 {
 					c.send(`EVAL "` + untilGo + `return 'done'" 0`)
@@ -328,7 +339,7 @@ func TestCommandsReadTogetherWithALongScript(t *testing.T) {
 					c.send(fmt.Sprintf("RPUSH list%d x", i))
 				}
 			}
-			clients[0].read()
+			close(release)
 			served := 0
 			for i, c := range clients[1:] {
 				if i == 4 {
@@ -397,7 +408,7 @@ func TestSlowScriptsAreTriedOnce(t *testing.T) {
 
 // A slow script waits for another, CLIENT UNPAUSE tries it once more, and then it has waited for too long.
 func TestSlowScriptThatWaitsIsRefusedOnce(t *testing.T) {
-	s := withConfig(t, map[string]string{"busy-reply-threshold": "1000"})
+	s := withConfig(t, map[string]string{"busy-reply-threshold": "3600000"})
 	const known = `EVAL "local n = 0 for i = 1, 1e6 do n = n + i end return 1" 0`
 	c, waiting := newWire(t, s.Dial()), newWire(t, s.Dial())
 	for range 5 {
@@ -412,6 +423,7 @@ func TestSlowScriptThatWaitsIsRefusedOnce(t *testing.T) {
 	other.untilContains("blocked_clients:1", "INFO clients", 1)
 	other.expect("CLIENT PAUSE 10000 WRITE", "OK")
 	other.expect("CLIENT UNPAUSE", "OK")
+	skipTime(s, 2*time.Hour)
 	if got := waiting.read(); !strings.HasPrefix(got, "-BUSY") {
 		t.Errorf("the script that waits replies %s", got)
 	}

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/server/poll"
 )
@@ -34,7 +33,7 @@ func TestShortCommandsRunFirst(t *testing.T) {
 			short.send("RPUSH order short")
 			var ready []poll.Event
 			for len(ready) < 2 {
-				ready, _ = s.sockets.poll.Wait(ready[:0], 1000)
+				ready, _ = s.sockets.Wait(ready[:0], 1000)
 			}
 			s.sched.owed = tt.owed
 			s.sched.serve(ready)
@@ -64,11 +63,11 @@ func TestLongCommandsTakeTurns(t *testing.T) {
 			busy.send("RPUSH order busy")
 			var ready []poll.Event
 			for len(ready) < 2 {
-				ready, _ = s.sockets.poll.Wait(ready[:0], 1000)
+				ready, _ = s.sockets.Wait(ready[:0], 1000)
 			}
 			for i, c := range clients {
 				c.flags |= isSlow
-				ready[i].FD = c.fd
+				ready[i].FD = c.socket.FD()
 			}
 			s.sched.serve(ready)
 		}
@@ -103,7 +102,7 @@ func TestConnectionsAreAcceptedInPortions(t *testing.T) {
 		for range 3 * maxAccepts {
 			dialNet(t, s.Addr())
 		}
-		ready, _ := s.sockets.poll.Wait(nil, 1000)
+		ready, _ := s.sockets.Wait(nil, 1000)
 		s.sched.serve(ready)
 		if n := len(s.clients.all) - 1; n == 0 || n > maxAccepts {
 			t.Errorf("%d connections were accepted in one turn", n)
@@ -118,11 +117,5 @@ func TestMuchInputIsLong(t *testing.T) {
 	if _, err := c.Write([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000\r\n" + strings.Repeat("x", 400_000))); err != nil {
 		t.Fatal(err)
 	}
-	long := false
-	for deadline := time.Now().Add(10 * time.Second); !long; {
-		s.Do(func() { long = len(s.clients.all) > 0 && s.clients.all[0].flags&isSlow != 0 })
-		if time.Now().After(deadline) {
-			t.Fatal("it counts as short")
-		}
-	}
+	s.await(t, "the client to count as slow", func() bool { return len(s.clients.all) > 0 && s.clients.all[0].flags&isSlow != 0 })
 }

@@ -37,7 +37,7 @@ func (sc *scheduler) throttle(c *conn) {
 	if c.flags&isBulk == 0 {
 		c.flags |= isBulk
 		sc.bulk.list = append(sc.bulk.list, c)
-		sc.clients.watchSocket(c)
+		c.watch()
 	}
 }
 
@@ -50,6 +50,10 @@ func (b *bulk) drop(c *conn) {
 		}
 	}
 }
+
+// idle reports whether no large command can continue before the poller has news. The first client keeps its place while its I/O thread
+// reads the next bytes.
+func (b *bulk) idle() bool { return len(b.list) == 0 || b.list[0].socket.Refilling() }
 
 // at returns when the first one may continue.
 func (b *bulk) at() int64 { return max(b.backoff, min(b.next, b.others+bulkAlone)) }
@@ -67,7 +71,7 @@ func (sc *scheduler) serveBulk() {
 	}
 	for began := sc.clock.Now(); len(b.list) > 0; {
 		now := sc.clock.Now()
-		if now < b.at() || now > began+longCommand {
+		if b.idle() || now < b.at() || now > began+longCommand {
 			return
 		}
 		if sc.work.storeBacklog() > maxQueued {
@@ -91,7 +95,7 @@ func (sc *scheduler) serveLarge(c *conn) {
 	case c.flags&closed != 0:
 	case c.received == before || !c.large() || c.flags&isBulk == 0: // the poller tells when there is more
 		c.flags &^= isBulk
-		sc.clients.watchSocket(c)
+		c.watch()
 	case b.had < bulkBytes:
 		b.list = slices.Insert(b.list, 0, c)
 		return

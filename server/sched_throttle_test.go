@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // largeSet is a SET of n bytes.
@@ -31,11 +33,7 @@ func crowded(s *Server, long time.Duration) (next int64) {
 // awaitLarge waits until the rest of n large commands waits.
 func awaitLarge(t *testing.T, s *Server, n int) {
 	t.Helper()
-	for waiting, end := 0, time.Now().Add(20*time.Second); waiting < n; {
-		if s.Do(func() { waiting = len(s.sched.bulk.list) }); time.Now().After(end) {
-			t.Fatalf("%d of %d large commands wait", waiting, n)
-		}
-	}
+	s.await(t, fmt.Sprint(n, " large commands to wait"), func() bool { return len(s.sched.bulk.list) >= n })
 }
 
 // inMemory returns how many clients have sent so much of a command that it is large.
@@ -101,10 +99,18 @@ func TestLargeCommandsAlone(t *testing.T) {
 type steadySenders struct{ worker }
 
 func (w steadySenders) receiveLarge(c *conn) {
-	for sockets := []unix.PollFd{{Fd: int32(c.fd), Events: unix.POLLIN}}; ; {
+	for sockets := []unix.PollFd{{Fd: int32(c.socket.FD()), Events: unix.POLLIN}}; !c.socket.Offloaded(); {
 		if _, err := unix.Poll(sockets, 20_000); err != unix.EINTR {
 			break
 		}
+	}
+	if c.socket.Offloaded() {
+		testwait.Until(func() bool {
+			c.s.sockets.Flush()
+			c.s.sockets.Pending()
+			_, err := c.socket.Read(nil)
+			return err == nil
+		})
 	}
 	w.worker.receiveLarge(c)
 }
@@ -218,7 +224,6 @@ func TestLargeCommandInTheDebugger(t *testing.T) {
 	if got := w.read(); !strings.Contains(got, "return 1") {
 		t.Fatal(got)
 	}
-	w.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 	if got := w.do("continue"); !strings.Contains(got, "<endsession>") {
 		t.Error(got)
 	}
@@ -231,7 +236,7 @@ func TestLargeCommandOfAClientThatResets(t *testing.T) {
 	large, other := dialNet(t, s.Addr()), newWire(t, dialNet(t, s.Addr()))
 	fmt.Fprint(large, "SUBSCRIBE news\r\n"+largeSet("k", 1<<20)[:100])
 	message := "PUBLISH news " + strings.Repeat("x", 1<<20) // which nobody reads
-	for ready, end := false, time.Now().Add(20*time.Second); !ready; other.do(message) {
+	for ready, end := false, time.Now().Add(testwait.Timeout); !ready; other.do(message) {
 		s.Do(func() {
 			for _, c := range s.clients.all {
 				ready = ready || c.large() && c.awaitsRoom()
@@ -243,11 +248,7 @@ func TestLargeCommandOfAClientThatResets(t *testing.T) {
 	}
 	large.(*net.TCPConn).SetLinger(0)
 	large.Close()
-	for left, end := 2, time.Now().Add(20*time.Second); left > 1; other.do("PING") {
-		if s.Do(func() { left = len(s.clients.all) }); time.Now().After(end) {
-			t.Fatal("the client has gone, and its connection is still there")
-		}
-	}
+	s.await(t, "the connection to close", func() bool { return len(s.clients.all) <= 1 })
 }
 
 // TestArgumentsOfAClientThatIsClosed: a long script goes on when its client is closed. Meanwhile nobody else gets the memory of its
@@ -255,25 +256,22 @@ func TestLargeCommandOfAClientThatResets(t *testing.T) {
 func TestArgumentsOfAClientThatIsClosed(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0"; o.Config["script-concurrency"] = "yes" })
 	script, other := newWire(t, dialNet(t, s.Addr())), newWire(t, dialNet(t, s.Addr()))
-	source := []byte("local t = os.clock() while os.clock() - t < 1 do end")
+	source := []byte("local t = 0 " + untilGo)
 	script.sendArgs([]byte("EVAL"), source, []byte("0"), bytes.Repeat([]byte("a"), 3<<20))
-	for closed, end := false, time.Now().Add(20*time.Second); !closed; {
-		s.Do(func() {
-			if i := slices.IndexFunc(s.clients.all, func(c *conn) bool { return c.flags&isPreempted != 0 }); i >= 0 {
-				s.clients.close(s.clients.all[i])
-				closed = true
-			}
-		})
-		if time.Now().After(end) {
-			t.Fatal("the script is never set aside")
+	s.await(t, "the preemption of the script", func() bool {
+		i := slices.IndexFunc(s.clients.all, func(c *conn) bool { return c.flags&isPreempted != 0 })
+		if i >= 0 {
+			s.clients.close(s.clients.all[i])
 		}
-	}
+		return i >= 0
+	})
 	if _, err := other.conn.Write([]byte(largeSet("k", 3<<20))); err != nil {
 		t.Fatal(err)
 	}
 	if got := other.read(); got != "OK" {
 		t.Fatal(got)
 	}
+	newWire(t, s.Dial()).do("SUBSCRIBE go")
 	other.untilContains("local t = ", "SLOWLOG GET 10", 1)
 	if got := other.do("SLOWLOG GET 10"); !strings.Contains(got, "aaaaaaaa") {
 		t.Errorf("the slow log shows other arguments: %.300s", got)

@@ -33,13 +33,13 @@ const maxShownUsers = 100
 // of returns the record of a client's user.
 func (sh *scriptShares) of(c *conn) *userTime {
 	if c.userTime == nil {
-		if sh.users[c.user.Name] == nil {
+		if sh.users[c.User.Name] == nil {
 			if sh.users == nil {
 				sh.users = map[string]*userTime{}
 			}
-			sh.users[c.user.Name] = &userTime{name: c.user.Name}
+			sh.users[c.User.Name] = &userTime{name: c.User.Name}
 		}
-		c.userTime = sh.users[c.user.Name]
+		c.userTime = sh.users[c.User.Name]
 	}
 	return c.userTime
 }
@@ -66,8 +66,8 @@ func (sh *scriptShares) order(waiting []yielded) {
 // outranked implements scripting.Options.Outranked. Without it, a user whose scripts are all new would never have to queue.
 func (s *Server) outranked() bool {
 	sh, running := &s.sched.shares, s.running.client
-	earlier := func(c *conn) bool { return c != nil && c.user != nil && sh.start(c) < sh.start(running) }
-	return running != nil && running.user != nil &&
+	earlier := func(c *conn) bool { return c != nil && c.User != nil && sh.start(c) < sh.start(running) }
+	return running != nil && running.User != nil &&
 		(slices.ContainsFunc(s.preempt.levels[:s.preempt.depth], func(l *level) bool { return earlier(l.client) }) ||
 			slices.ContainsFunc(s.preempt.waits, func(y yielded) bool { return y.c.flags&waitsSlow != 0 && earlier(y.c) }))
 }
@@ -96,7 +96,7 @@ func (sh *scriptShares) info(b *strings.Builder) {
 // scriptRan implements scripting.Options.Ran. A trigger's time is part of its client's command, and a job has no client.
 func (s *Server) scriptRan(waits *delay.Stats, began, nanos int64) {
 	s.delays.scriptRan(waits, began, nanos)
-	if c := s.running.client; waits != nil && c != nil && c.user != nil {
+	if c := s.running.client; waits != nil && c != nil && c.User != nil {
 		s.sched.shares.charge(c, nanos)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // heldCommand holds a long command at one of its places of rest. So it is certain that the commands in between have been
@@ -240,7 +242,7 @@ func TestShutdownDuringALongCommand(t *testing.T) {
 		}()
 		select {
 		case <-ended:
-		case <-time.After(20 * time.Second):
+		case <-time.After(testwait.Timeout):
 			h.end.Store(true)
 			t.Fatalf("%.30s: the server does not end", line)
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/lua/keycheck"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripts"
@@ -35,6 +36,7 @@ func (s *Server) openScripting() {
 		Warn:          s.opts.Log.Warn,
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
+		KeyChecks:     keycheck.Compile,
 		Slow:          s.slow.traceRun,
 		Ran:           s.scriptRan,
 		Waiting:       s.othersWait,
@@ -54,6 +56,7 @@ func (s *Server) openScripting() {
 		Triggers:       &s.triggers,
 		CallbackBegins: s.callbacks.begins,
 		CallbackEnded:  s.callbacks.ended,
+		RunsAs:         s.callbacks.runsAs,
 
 		ReplicatesCommands: s.repl.NeedsCommands,
 		DeclareParameters:  s.config.Declare,
@@ -61,12 +64,14 @@ func (s *Server) openScripting() {
 		Fits:               s.memory.fits,
 	})
 	s.slow.ScriptName = s.scripts.ScriptName
-	read := sync.OnceValue(bundle)
 	if !s.opts.Guest { // a test may never use it
-		go read()
+		go sharedBundle()
 	}
-	s.scripts.SetBundle(read)
+	s.scripts.SetBundle(sharedBundle)
 }
+
+// sharedBundle serves all servers of the process, which only read it.
+var sharedBundle = sync.OnceValue(bundle)
 
 // releasedScripts has a line with SHA1 and name for each bundled script of earlier releases. Programs call these by EVALSHA
 // without ever loading them.

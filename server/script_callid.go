@@ -21,7 +21,7 @@ func newCallIDs(s *Server) callid.Table {
 			return 1000 * int64(s.config.CallIDTTL), memory
 		},
 		Caller: func(c command.Client) (string, bool) {
-			return c.(*conn).user.Name, s.scripts.Debugging(c.ID())
+			return c.(*conn).User.Name, s.scripts.Debugging(c.ID())
 		},
 		Messages: func() int { return s.pushes.list.len() },
 	}

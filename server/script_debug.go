@@ -2,10 +2,10 @@ package server
 
 import (
 	"strconv"
-	"syscall"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"
 )
@@ -39,13 +39,13 @@ func (s *Server) debugReady(client command.Client) error {
 func (s *Server) openConsole(client command.Client) (scripting.Console, error) {
 	c := client.(*conn)
 	switch {
-	case c.flags&(replyOff|replySkip|replySkipNext) != 0:
+	case c.Replies != 0:
 		return nil, errDebugReplies
-	case c.fd < 0 || c != s.running.client:
+	case c.socket == nil || c != s.running.client:
 		return nil, errDebugStream // its reader waits until the command has ended
 	}
 	c.flags &^= isBulk
-	s.clients.watchSocket(c)
+	c.watch()
 	s.busy.console = &console{s: s, c: c, in: resp.Reader{MaxBulk: s.config.ProtoMaxBulkLen}}
 	return s.busy.console, nil
 }
@@ -64,6 +64,7 @@ func (o *console) Send(lines []string) {
 	}
 	s.gate.hold(c, from, s.commits.newest)
 	s.clients.transmit(c)
+	s.sockets.Flush()
 }
 
 // of reports whether o is the console of client c. o may be nil.
@@ -98,7 +99,7 @@ func (o *console) Close() {
 func (o *console) ready(ev poll.Event) {
 	if ev.Writable && o.c.awaitsRoom() {
 		o.c.flags &^= wantWrite
-		o.s.clients.watchSocket(o.c)
+		o.c.watch()
 		o.s.clients.transmit(o.c)
 	}
 	if ev.Readable && o.c.flags&closed == 0 {
@@ -110,9 +111,9 @@ func (o *console) ready(ev poll.Event) {
 // nobody types that much.
 func (o *console) receive() {
 	buf := o.in.Space(readSize)
-	n, err := o.s.read(o.c, buf)
+	n, err := o.c.socket.Read(buf)
 	switch {
-	case err == syscall.EAGAIN || err == syscall.EINTR:
+	case transport.WouldBlock(err):
 		return
 	case n <= 0 || o.in.Pending()+n > maxConsoleInput:
 		o.s.clients.close(o.c)
@@ -120,7 +121,6 @@ func (o *console) receive() {
 	}
 	o.in.Filled(n)
 	o.c.received += uint64(n)
-	o.s.stats.BytesIn += uint64(n)
 }
 
 // maxConsoleInput is how many bytes may wait for the session.

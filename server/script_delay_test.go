@@ -85,6 +85,8 @@ func TestDelayBySlowFsync(t *testing.T) {
 	}
 	v.send(v.call)
 	<-m.commits
+	// A slow call is committed in the middle of its turn, and waits for the loop until that ends.
+	v.s.await(t, "the next turn", func() bool { return len(v.s.gate.held) > 0 })
 	v.skip()
 	m.sync()
 	v.blames(delay.Fsync, plantedDelay)
@@ -109,6 +111,7 @@ func TestDelayByInlineFsyncOfAnother(t *testing.T) {
 	v := newVictim(t, startStored(t, m), "GET")
 	v.s.Do(func() {
 		v.sendToBusyLoop()
+		v.s.threads.spareCore = false // otherwise the loop would not commit while a command waits
 		v.s.commits.inline = &stallingStore{m, v.skip}
 		v.s.ownUnit(func() { v.s.ks.DB(0).SetInt([]byte("other"), 1, engine.NoTTL) })
 	})

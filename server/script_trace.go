@@ -30,7 +30,7 @@ func (l *slowLog) traceRun(x *command.Ctx, script, failure string, nanos int64) 
 	r.Took = time.Duration(nanos) + r.Waited
 	r.Start = time.Now().Add(-r.Took) // other services report by the same clock
 	if c, ok := x.Client.(*conn); ok {
-		r.User, r.Client, r.Addr, r.Parent = brief(c.user.Name), brief(c.name), c.addr, c.trace
+		r.User, r.Client, r.Addr, r.Parent = brief(c.User.Name), brief(c.Name), c.Addr, c.Trace
 	}
 	l.trace(r)
 }
@@ -41,8 +41,8 @@ func (s *Server) describeCaller(client command.Client) (user, addr, name string)
 	if c != nil && c == s.callbacks.client && s.running.client != nil {
 		c = s.running.client
 	}
-	if c != nil && c.user != nil {
-		return brief(c.user.Name), c.addr, brief(c.name)
+	if c != nil && c.User != nil {
+		return brief(c.User.Name), c.Addr, brief(c.Name)
 	}
 	return "", "", ""
 }

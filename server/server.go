@@ -12,7 +12,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,7 +31,7 @@ import (
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/stats"
-	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/server/internal/transport"
 )
 
 // Server is one running server. Use New, then Start or Run.
@@ -64,6 +64,7 @@ type Server struct {
 	housekeeping housekeeping
 
 	sockets   sockets // the poller and what it watches
+	threads   ioThreads
 	listeners listen.Set
 	rest      restPort
 	batch     readBatch
@@ -130,10 +131,12 @@ type Server struct {
 // special are the commands that the server treats differently from all others.
 type special struct {
 	exec, discard, multi, watch, quit, reset, ping *command.Spec
-	time                                           *command.Spec
+	time, unwatch, selectDB                        *command.Spec
 	flushall, flushdb                              *command.Spec
 	clientList, clientKill                         *command.Spec
 	clientPause, clientUnpause                     *command.Spec
+
+	modes map[*command.Spec]bool // see modeCommands
 }
 
 // New makes a server from its options: it reads the configuration, opens the store and listens, but serves
@@ -227,27 +230,36 @@ func (s *Server) findSpecial() {
 	s.specs = special{
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
 		quit: find("quit"), reset: find("reset"), ping: find("ping"), time: find("time"),
-		flushall: find("flushall"), flushdb: find("flushdb"),
+		flushall: find("flushall"), flushdb: find("flushdb"), unwatch: find("unwatch"), selectDB: find("select"),
 		clientList:    s.table.Find([]byte("client|list")),
 		clientKill:    s.table.Find([]byte("client|kill")),
 		clientPause:   s.table.Find([]byte("client|pause")),
 		clientUnpause: s.table.Find([]byte("client|unpause")),
+		modes:         map[*command.Spec]bool{},
+	}
+	for name := range strings.FieldsSeq(modeCommands) {
+		s.specs.modes[s.table.Find([]byte(name))] = true
 	}
 }
 
 // openDir opens the store, the poller and the listening sockets.
 func (s *Server) openDir() (err error) {
-	if s.sockets.poll, err = poll.New(s.config.IOUring); err != nil {
-		return err
+	if s.sockets.Kernel = s.opts.Kernel; s.opts.Kernel == nil {
+		if s.sockets.Kernel, err = transport.OpenKernel(s.config.IOUring); err != nil {
+			return err
+		}
 	}
 	defer func() {
 		if err != nil {
 			s.closeAll()
 		}
 	}()
+	if err := s.threads.start(); err != nil {
+		return err
+	}
 	s.sockets.readBuf = make([]byte, readSize)
 	s.sockets.spareOut.More = 15
-	if s.sockets.poll.Many() {
+	if s.sockets.readsMany() {
 		s.sockets.readBuf = make([]byte, len(s.batch.conns)*readMany)
 	}
 	if s.opts.AwaitStore != nil {
@@ -255,11 +267,8 @@ func (s *Server) openDir() (err error) {
 	} else if err := s.openStore(); err != nil {
 		return err
 	}
-	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
+	if err := s.listeners.Open(s.sockets.Kernel, s.opts.UnixSocket); err != nil {
 		return err
-	}
-	if slices.ContainsFunc(s.listeners.All, func(l *listen.Socket) bool { return l.TLS }) {
-		s.tls.allocate() // CONFIG SET may have opened the port in the previous server
 	}
 	if err := s.listenSentinel(); err != nil {
 		return err
@@ -527,14 +536,15 @@ func (s *Server) closeAll() error {
 		s.clients.close(c)
 	}
 	s.sendReplies()
+	s.sockets.StopThreads()
 	for _, r := range s.member.relays.All() {
 		r.End()
 	}
 	s.rest.close()
 	s.member.awaitHandBacks()
 	s.sockets.mu.Lock()
-	if s.sockets.poll != nil && !s.sockets.closed {
-		s.sockets.poll.Close()
+	if s.sockets.Kernel != nil && !s.sockets.closed {
+		s.sockets.Kernel.Close()
 		s.sockets.closed = true
 	}
 	s.sockets.mu.Unlock()

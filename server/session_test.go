@@ -21,15 +21,15 @@ func TestSessions(t *testing.T) {
 				if redis == nil {
 					redis = pipes(startServer(t, likeRedis))
 				}
-				return session(t, redis)
+				return remoteTarget(t, redis)
 			})
-			t.Run("pipe", func(t *testing.T) { f.Test(t, session(t, pipes(startServer(t, likeRedis))), false) })
+			t.Run("pipe", func(t *testing.T) { f.Test(t, remoteTarget(t, pipes(startServer(t, likeRedis))), false) })
 			t.Run("tcp", func(t *testing.T) {
 				s := startServer(t, func(o *Options) {
 					likeRedis(o)
 					o.Addr = "127.0.0.1:0"
 				})
-				f.Test(t, session(t, corpus.TCP(s.Addr())), false)
+				f.Test(t, remoteTarget(t, corpus.TCP(s.Addr())), false)
 			})
 		})
 	}
@@ -38,8 +38,8 @@ func TestSessions(t *testing.T) {
 // likeRedis lets no command run beside a long script: in the sessions, others get BUSY.
 func likeRedis(o *Options) { o.Config["script-concurrency"] = "no" }
 
-// session returns what runs a file over connections that dial makes.
-func session(t *testing.T, dial func() (net.Conn, error)) *corpus.Remote {
+// remoteTarget returns what runs a file over connections that dial makes.
+func remoteTarget(t *testing.T, dial func() (net.Conn, error)) *corpus.Remote {
 	r := &corpus.Remote{Dial: dial}
 	t.Cleanup(r.Close)
 	return r

@@ -11,7 +11,9 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
+	"github.com/evald/evald/server/internal/transport"
 )
 
 // openShards runs once the keyspace and the configuration exist.
@@ -85,7 +87,7 @@ func (s *Server) runAcrossShards(c *conn, x *command.Ctx, from int) {
 }
 
 func (s *Server) replyLater(c *conn, x *command.Ctx, work func() ([]byte, error)) {
-	silent := c.flags&(replyOff|replySkip) != 0
+	silent := c.Replies.Silent()
 	_ = (*shardHost)(s).Later(x, func() ([]byte, error) { // fails only in transactions and scripts
 		if reply, err := work(); !silent {
 			return reply, err
@@ -97,7 +99,7 @@ func (s *Server) replyLater(c *conn, x *command.Ctx, work func() ([]byte, error)
 // replaceLink closes the earlier connections of c's sender, whose messages would now be out of order.
 func (l *clients) replaceLink(c *conn) {
 	for _, old := range slices.Clone(l.all) {
-		if old.forwarded && old.flags&link != 0 && old.name == c.name && old != c {
+		if old.forwarded && old.flags&link != 0 && old.Name == c.Name && old != c {
 			l.close(old)
 		}
 	}
@@ -106,6 +108,7 @@ func (l *clients) replaceLink(c *conn) {
 // shardPublisher passes published messages to the other shards. They are the output of an internal client, so that they wait
 // for their commit.
 type shardPublisher struct {
+	transport.None
 	s    *Server
 	conn *conn
 }
@@ -118,8 +121,12 @@ func (p *shardPublisher) client() *conn {
 	return p.conn
 }
 
-func (p *shardPublisher) replies(b []byte) { p.s.shards.Publish(b) }
-func (p *shardPublisher) closed()          { p.conn = nil }
+func (p *shardPublisher) Send(b []byte) (int, error) {
+	p.s.shards.Publish(b)
+	return len(b), nil
+}
+
+func (p *shardPublisher) Close(bool) { p.conn = nil }
 
 // shardHost implements the interfaces of sharding.Host, where its methods are described.
 type shardHost Server
@@ -173,7 +180,7 @@ func (h *shardHost) CatchUp() func(done func()) {
 func (h *shardHost) Route(x *command.Ctx) error                   { return h.router.redirect(x) }
 func (h *shardHost) SlotOf(spec *command.Spec, args [][]byte) int { return h.router.slotOf(spec, args) }
 func (h *shardHost) SlotOfTransaction(c sharding.Client) int {
-	return h.router.slotOfAll(c.(*conn).tx.queued)
+	return h.router.slotOfAll(c.(*conn).Tx.Queued)
 }
 func (h *shardHost) Unpark()                             { h.router.unpark() }
 func (h *shardHost) Pause(until int64)                   { h.paused.pause(until, false) }
@@ -211,8 +218,8 @@ func (h *shardHost) SlotsChanged(gone func(key string) bool) {
 		return
 	}
 	for _, c := range h.clients.all {
-		if slices.ContainsFunc(c.watched, func(w *watch) bool { return gone(w.key[1:]) }) {
-			c.flags |= dirtyCAS
+		if slices.ContainsFunc(c.Watched, func(w *session.Watch) bool { return gone(w.Key[1:]) }) {
+			c.Tx.Conflict = true
 		}
 		if w := c.wait; w != nil && slices.ContainsFunc(w.keys, func(name string) bool { return gone(name[1:]) }) {
 			h.waits.remove(c)
@@ -266,8 +273,8 @@ func (h *shardHost) Updated(full bool) error {
 
 func (h *shardHost) Admitted() {
 	for _, c := range h.clients.all {
-		if c.user == h.acl.defaultUser {
-			c.setUser(c.user, c.user.Open() && !h.acl.isProtectedFrom(c))
+		if c.User == h.acl.defaultUser {
+			c.setUser(c.User, c.User.Open() && !h.acl.isProtectedFrom(c))
 		}
 	}
 }
@@ -279,15 +286,15 @@ func (c *conn) Slot() int          { return c.slot }
 func (c *conn) SetSlot(slot int)   { c.slot = slot }
 func (c *conn) Forwarded() bool    { return c.forwarded }
 func (c *conn) HasParts() bool     { return c.merging.parts != nil }
-func (c *conn) ReadsReplica() bool { return c.flags&readsReplica != 0 }
+func (c *conn) ReadsReplica() bool { return c.ReadOnly }
 
 func (c *conn) Queued(i int) (*command.Spec, [][]byte) {
-	if i >= len(c.tx.queued) {
+	if i >= len(c.Tx.Queued) {
 		return nil, nil
 	}
-	return c.tx.queued[i].spec, c.tx.queued[i].args
+	return c.Tx.Queued[i].Spec, c.Tx.Queued[i].Args
 }
 
 func (c *conn) Forwarding(args [][]byte) (handshake string, command []byte) {
-	return string(appendCall(nil, introduction(c)...)), appendCall(nil, args...)
+	return string(appendCall(nil, c.Introduce()...)), appendCall(nil, args...)
 }

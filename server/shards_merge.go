@@ -25,10 +25,10 @@ func (c *conn) Merging() (proto int, parts []reply.Value) { return c.merging.pro
 
 // scatter blocks the client until the parts have arrived, and then runs its command again.
 func (s *Server) scatter(c *conn, x *command.Ctx) {
-	if c.flags&(replyOff|replySkip) != 0 {
+	if c.Replies.Silent() {
 		return
 	}
-	words := introduction(c)
+	words := c.Introduce()
 	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Proto()))
 	handshake, encoded, args := string(appendCall(nil, words...)), appendCall(nil, x.Args...), cloneArgs(x.Args)
 	c.Block(x, command.Block{Timeout: command.Reply.Nil})

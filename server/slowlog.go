@@ -26,7 +26,7 @@ func (l *slowLog) noteCall(x *command.Ctx, nanos int64) {
 		if x.Mode&command.InMulti != 0 {
 			replied = 0 // it counts for EXEC
 		}
-		l.AddIfLarge(x, replied, c.addr, c.name)
+		l.AddIfLarge(x, replied, c.Addr, c.Name)
 	}
 }
 
@@ -37,6 +37,6 @@ func (l *slowLog) noteDuration(x *command.Ctx, nanos int64, c *conn) {
 	case c == nil:
 		l.Add(x, nanos/1000, "", "")
 	default:
-		l.Add(x, nanos/1000, c.addr, c.name)
+		l.Add(x, nanos/1000, c.Addr, c.Name)
 	}
 }

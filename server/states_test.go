@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -25,13 +25,13 @@ func TestStates(t *testing.T) {
 	for _, f := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(f.Path), ".txt"), func(t *testing.T) {
 			f.Record(t, false, func(redis func() (net.Conn, error), _ bool) corpus.Target {
-				r := session(t, redis)
+				r := remoteTarget(t, redis)
 				return entering{r, func(state string) error { return enterState(r, state) }}
 			})
 			m := newMemoryStore()
 			m.auto = true
 			s := startServer(t, func(o *Options) { o.OpenStore = func(string, string) (Store, error) { return m, nil } })
-			f.Test(t, entering{session(t, pipes(s)), func(state string) error {
+			f.Test(t, entering{remoteTarget(t, pipes(s)), func(state string) error {
 				if state == "misconf" {
 					m.refuse.Store(true)
 				} else {
@@ -66,7 +66,7 @@ func enterState(r *corpus.Remote, state string) error {
 	if _, err := r.Do("c9", []string{"SET", "filler", strings.Repeat("x", 4<<20)}); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		if v, err := r.Do("c9", []string{"SET", "filler", "x"}); err != nil || strings.HasPrefix(v[0].Text, "MISCONF") {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // restarted starts a server on the rows that m has committed.
@@ -81,10 +83,8 @@ func TestSlowCommitsAreLatencyEvents(t *testing.T) {
 				return s, err
 			}
 		})
-		for end := time.Now().Add(10 * time.Second); !strings.Contains(w.do("LATENCY LATEST"), event); {
-			if time.Now().After(end) {
-				t.Fatalf("%s: %s", policy, w.do("LATENCY LATEST"))
-			}
+		if !testwait.Until(func() bool { return strings.Contains(w.do("LATENCY LATEST"), event) }) {
+			t.Fatalf("%s: %s", policy, w.do("LATENCY LATEST"))
 		}
 	}
 }
@@ -101,10 +101,8 @@ func (w *wire) infoHas(lines ...string) {
 
 // untilSaved waits for the end of BGSAVE.
 func (w *wire) untilSaved() {
-	for end := time.Now().Add(20 * time.Second); strings.Contains(w.do("INFO persistence"), "rdb_bgsave_in_progress:1"); {
-		if time.Now().After(end) {
-			w.t.Fatal("BGSAVE does not end")
-		}
+	if !testwait.Until(func() bool { return !strings.Contains(w.do("INFO persistence"), "rdb_bgsave_in_progress:1") }) {
+		w.t.Fatal("BGSAVE does not end")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -24,11 +25,13 @@ func (s *Server) wire() {
 	// Connections.
 	s.inbox = inbox{sockets: &s.sockets}
 	s.clients = clients{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, running: &s.running,
-		onClose: s.release, byID: map[uint64]*conn{}}
+		http: &s.rest.budget, onClose: s.release, byID: map[uint64]*conn{}}
 	s.gate = gate{clock: clk, clients: &s.clients}
-	s.tls = encryption{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, clients: &s.clients, inbox: &s.inbox,
-		established: s.admitSecure, receive: s.receive, active: cmp.Or(s.opts.Certificates, new(certs.InForce)),
-		handshakes: handshakes{maxComputing: max(1, runtime.NumCPU()/2)}, listeners: &s.listeners}
+	s.sockets.Stats, s.sockets.Post, s.sockets.Handshakes.MaxComputing = &s.stats, s.inbox.post, max(1, runtime.NumCPU()/2)
+	s.sockets.Resized = func(fd int) { s.clients.recount(s.clients.at(fd)) }
+	s.threads = ioThreads{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, clients: &s.clients, inbox: &s.inbox}
+	s.tls = encryption{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, clients: &s.clients,
+		active: cmp.Or(s.opts.Certificates, new(certs.InForce)), listeners: &s.listeners}
 
 	// Scheduling, and commands that wait.
 	s.sched = scheduler{work: s, clock: clk, env: &s.env, stats: &s.stats, clients: &s.clients, busy: &s.busy}
@@ -37,12 +40,12 @@ func (s *Server) wire() {
 		callbacks: &s.callbacks, ending: &s.ending, member: &s.member, paused: &s.paused, running: &s.running, contain: s.contain,
 		endUnit: s.endUnit, ownUnit: s.ownUnit}
 	s.freezer = freezer{ks: ks, paused: &s.paused, inbox: &s.inbox, commit: s.commit}
-	s.watches = watchTable{ks: ks, running: &s.running, byKey: map[string][]*watch{}}
+	s.watches = watchTable{ks: ks, running: &s.running, byKey: map[string][]*session.Watch{}}
 
 	// The cluster.
 	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs, live: &s.live, ks: ks,
-		gate: &s.gate, inbox: &s.inbox, reject: s.reject}
+		gate: &s.gate, inbox: &s.inbox}
 	s.flow = backpressure{clients: &s.clients, gate: &s.gate, commits: &s.commits, delays: &s.delays, specs: &s.specs, config: cfg}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits, gate: &s.gate, repl: &s.repl,
 		durable: s.opts.OpenStore != nil}
@@ -97,10 +100,12 @@ func (s *Server) wireServices() {
 	// The cluster.
 	s.peers = peers{clock: clk, log: log, ks: ks, env: &s.env, acl: &s.acl, busy: &s.busy, clients: &s.clients, flow: &s.flow,
 		hub: &s.hub, inbox: &s.inbox, member: &s.member, pushes: &s.pushes, router: &s.router, specs: &s.specs, waits: &s.waits,
-		isFull: s.isFull, reject: s.reject, replyLater: s.replyLater, serveStream: s.serveStream}
+		configs: &s.configs, connections: &s.connections, isFull: s.isFull, reject: s.reject, replyLater: s.replyLater,
+		serveStream: s.serveStream}
 	s.leadership = leadership{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, busy: &s.busy, commits: &s.commits,
 		ending: &s.ending, freezer: &s.freezer, inbox: &s.inbox, indexes: &s.indexes, member: &s.member, paused: &s.paused,
-		peers: &s.peers, preempt: &s.preempt, repl: &s.repl, shards: &s.shards, store: &s.store, waits: &s.waits, wake: s.Wake}
+		peers: &s.peers, preempt: &s.preempt, repl: &s.repl, shards: &s.shards, store: &s.store, waits: &s.waits, wake: s.Wake,
+		acks: &s.acks}
 
 	// Commands that act on the server.
 	s.transactions = transactions{config: cfg, ks: ks, env: &s.env, monitors: &s.monitors, pushes: &s.pushes, running: &s.running,
@@ -111,7 +116,8 @@ func (s *Server) wireServices() {
 		waits: &s.waits}
 	s.configs = configCommands{config: cfg, stats: &s.stats, ks: ks, env: &s.env, acl: &s.acl, configFile: s.opts.ConfigFile,
 		indexes: &s.indexes, live: &s.live, member: &s.member, memory: &s.memory, params: &s.params, renames: &s.renames,
-		saving: &s.saving, sched: &s.sched, slowDisk: &s.slowDisk, store: &s.store, tls: &s.tls}
+		saving: &s.saving, sched: &s.sched, slowDisk: &s.slowDisk, store: &s.store, tls: &s.tls, countHTTP: s.countHTTP,
+		sockets: &s.sockets}
 	s.keyScan = keyScan{ks: ks, env: &s.env, waits: &s.waits, ownUnit: s.ownUnit}
 	s.debugging = debugCommand{config: cfg, clock: clk, log: log, ks: ks, scripts: s.scripts, store: &s.store,
 		nextTimedEvent: s.nextTimedEvent, testClock: s.opts.Clock}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/acl"
 )
@@ -113,7 +114,7 @@ func (h *callbackHost) preempt(now int64) {
 	}
 	if s.running.client == nil {
 		if h.jobClient == nil {
-			h.jobClient = s.newConn(-1)
+			h.jobClient = s.newConn()
 		}
 		s.running.client, h.preempting = h.jobClient, true
 		defer func() { s.running.client = nil }()
@@ -149,8 +150,8 @@ func (h *callbackHost) clientOf(name string) command.Client {
 		return nil
 	}
 	if h.client == nil {
-		h.client = h.s.newConn(-1)
-		h.client.name, h.client.addr, h.client.laddr, h.client.flags = "callback", "callback:0", "callback:0", 0
+		h.client = h.s.newConn()
+		h.client.Name, h.client.Addr, h.client.laddr, h.client.flags = "callback", "callback:0", "callback:0", 0
 	}
 	h.client.setUser(user, true)
 	return h.client
@@ -161,10 +162,10 @@ func (h *callbackHost) deployer() trigger.Deployer {
 	if c == nil { // an RDB file is being loaded
 		return trigger.Deployer{User: "default", Permitted: true, Admin: true}
 	}
-	by := trigger.Deployer{User: c.user.Name, Permitted: c.user.Check(h.owner, [][]byte{[]byte("trigger"), []byte("owner")}) == nil,
-		Admin: c.user.Check(h.setUser, [][]byte{[]byte("acl"), []byte("setuser")}) == nil}
+	by := trigger.Deployer{User: c.User.Name, Permitted: c.User.Check(h.owner, [][]byte{[]byte("trigger"), []byte("owner")}) == nil,
+		Admin: c.User.Check(h.setUser, [][]byte{[]byte("acl"), []byte("setuser")}) == nil}
 	if !by.Permitted {
-		h.s.acl.logRefusal(c, command.FromClient, acl.Command, h.owner.FullName(), c.user.Name)
+		h.s.acl.logRefusal(c, command.FromClient, acl.Command, h.owner.FullName(), c.User.Name)
 	}
 	return by
 }
@@ -181,7 +182,7 @@ func (h *callbackHost) full() bool {
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {
-	h.client.db, h.client.slot = x.DB, noSlot
+	h.client.DB, h.client.slot = x.DB, noSlot
 	if key := x.Args[2]; h.s.shards.Enabled() && len(key) > 0 {
 		h.client.slot = int(engine.Slot(key))
 	}
@@ -201,13 +202,28 @@ func (h *callbackHost) ended(x *command.Ctx, nanos int64) {
 func (h *callbackHost) fire(c *conn, spec *command.Spec, db *engine.DB) {
 	s := h.s
 	if s.ks.UnitTouched() {
-		if err := s.triggers.Fire(0, c.triggers); err != nil {
-			s.disk.refuseUnit(c, spec, db, err.Error())
+		if err := s.triggers.Fire(0, c.Triggers); err != nil {
+			s.disk.refuseUnit(c, spec, db, h.refusalFor(c, err))
 		}
 	}
 	if spec == s.specs.exec {
 		s.running.exec = execution{}
 	}
+}
+
+func (h *callbackHost) runsAs(owner string) {
+	if r := &h.s.running; r.client != nil && r.client.User.Name != owner {
+		r.asOther = true
+	}
+}
+
+// refusalFor returns what c may see of a trigger's error. A trigger words it for the writer, so it may quote what a function has written
+// as its owner. Triggers see only the net change of a unit, so one such function is enough to redact the error of a transaction.
+func (h *callbackHost) refusalFor(c *conn, err error) string {
+	if h.s.running.asOther && !disclose.AllData(&command.Ctx{Env: &h.s.env, Client: c}) {
+		return trigger.Redact(err)
+	}
+	return err.Error()
 }
 
 // removalBatch returns how many keys one unit expires or evicts. A callback may be slow, so with triggers the loop looks at
@@ -243,9 +259,9 @@ func (s *Server) NextCallback() (at int64) {
 func clientTriggers(x *command.Ctx) error {
 	switch c := x.Client.(*conn); {
 	case x.Is(2, "on"):
-		c.triggers = 0
+		c.Triggers = 0
 	case x.Is(2, "off"):
-		c.triggers = trigger.RemovalsOnly
+		c.Triggers = trigger.RemovalsOnly
 	default:
 		return command.ErrSyntax
 	}

@@ -61,7 +61,7 @@ func (ac *accounts) parser() acl.Parser {
 // userIn returns the user whose permissions apply to a call: the client's, or the owner of the function that makes it.
 func (c *conn) userIn(x *command.Ctx) *acl.User {
 	if x.Owner() == "" {
-		return c.user
+		return c.User
 	}
 	return c.s.acl.owner(x.Owner())
 }
@@ -76,6 +76,9 @@ func (ac *accounts) owner(name string) *acl.User {
 
 // Allowed returns nil, or the NOPERM error for this call.
 func (c *conn) Allowed(x *command.Ctx) error {
+	if c.reportsNeeds(x) {
+		c.needs(acl.RulesFor(x.Spec, x.Args)...)
+	}
 	user := c.userIn(x)
 	refusal := user.Check(x.Spec, x.Args)
 	if refusal == nil {
@@ -86,13 +89,26 @@ func (c *conn) Allowed(x *command.Ctx) error {
 }
 
 // Permitted is Allowed without logging a refusal, for redis.acl_check_cmd.
-func (c *conn) Permitted(x *command.Ctx) bool { return c.userIn(x).Check(x.Spec, x.Args) == nil }
+func (c *conn) Permitted(x *command.Ctx) bool {
+	if c.reportsNeeds(x) {
+		c.needs(acl.RulesFor(x.Spec, x.Args)...)
+	}
+	return c.userIn(x).Check(x.Spec, x.Args) == nil
+}
 
 // ReadsAllKeys reports whether the call's user may run it and read every key.
-func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.userIn(x).ReadsAllKeys(x.Spec, x.Args) }
+func (c *conn) ReadsAllKeys(x *command.Ctx) bool {
+	if c.reportsNeeds(x) {
+		c.needs("%R~*")
+	}
+	return c.userIn(x).ReadsAllKeys(x.Spec, x.Args)
+}
 
 // AllowedPrefix returns nil, or a NOPERM error unless the call's user may use every key with the prefix in it.
 func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) error {
+	if c.reportsNeeds(x) {
+		c.needs("~" + acl.PatternFor(prefix, true))
+	}
 	user := c.userIn(x)
 	if user.CoversPrefix(x.Spec, x.Args, prefix, use) {
 		return nil
@@ -102,10 +118,13 @@ func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) 
 }
 
 // UserName returns the name of the client's user, who owns its search cursors.
-func (c *conn) UserName() string { return c.user.Name }
+func (c *conn) UserName() string { return c.User.Name }
 
 // MayUseKey is acl.User.MayUseKey for the user of the script that x belongs to.
 func (c *conn) MayUseKey(x *command.Ctx, spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
+	if c.reportsNeeds(x) {
+		c.needs("~" + acl.PatternFor(string(key), false))
+	}
 	return c.userIn(x).MayUseKey(spec, args, key, use)
 }
 
@@ -124,7 +143,7 @@ func (ac *accounts) logRefusal(c *conn, mode command.Mode, reason acl.Reason, ob
 	switch {
 	case mode&command.InScript != 0:
 		context = "lua"
-	case mode&command.InMulti != 0 || c.flags&inMulti != 0:
+	case mode&command.InMulti != 0 || c.Tx.Open:
 		context = "multi"
 	}
 	event := acl.Event{Reason: reason, Context: context, Object: object, Username: username}
@@ -148,7 +167,7 @@ func (ac *accounts) replaceUsers(users acl.Users) {
 // dropUser closes the connections of a user that is gone.
 func (ac *accounts) dropUser(u *acl.User) {
 	for _, c := range append([]*conn(nil), ac.clients.all...) {
-		if c.user == u {
+		if c.User == u {
 			if c == ac.running.client {
 				c.setUser(ac.defaultUser, false)
 			}
@@ -160,7 +179,7 @@ func (ac *accounts) dropUser(u *acl.User) {
 // revokeChannels closes the connections of u that are subscribed to a channel that u may no longer hear, or with a token
 // that is no longer valid.
 func (ac *accounts) revokeChannels(u *acl.User) {
-	ac.revokeTokens(u)
+	ac.revokeLogins(u)
 	mayHear := func(names map[string]struct{}, arePatterns bool) bool {
 		for name := range names {
 			if !u.MayHear(name, arePatterns) {
@@ -170,10 +189,10 @@ func (ac *accounts) revokeChannels(u *acl.User) {
 		return true
 	}
 	for _, c := range append([]*conn(nil), ac.clients.all...) {
-		if c.user != u || c.subs == nil {
+		if c.User != u || c.Subs == nil {
 			continue
 		}
-		if !mayHear(c.subs.channels, false) || !mayHear(c.subs.shards, false) || !mayHear(c.subs.patterns, true) {
+		if !mayHear(c.Subs.Channels, false) || !mayHear(c.Subs.Shards, false) || !mayHear(c.Subs.Patterns, true) {
 			ac.clients.kill(c, ac.running.client)
 		}
 	}
@@ -276,6 +295,7 @@ func (ac *accounts) DropRow(name []byte) {
 	delete(ac.refused, user)
 	if old == ac.defaultUser {
 		ac.users.Put(ac.newDefaultUser())
+		ac.revokeLogins(old)
 		return
 	}
 	delete(ac.users, user)
@@ -290,6 +310,7 @@ func (ac *accounts) touchUser(name string) {
 	delete(ac.refused, name)
 	if ac.config.ACLFile == "" && !ac.inFile[name] {
 		ac.ks.TouchRow(append([]byte{userRows}, name...), nil)
+		ac.member.changesSettings()
 	}
 }
 

@@ -90,7 +90,7 @@ func (ac *accounts) newDefaultUser() *acl.User {
 // user needs none.
 func (ac *accounts) applyRequirePass() error {
 	ac.defaultUser.SetPassword(ac.config.RequirePass)
-	ac.revokeTokens(ac.defaultUser)
+	ac.revokeLogins(ac.defaultUser)
 	return nil
 }
 
@@ -102,10 +102,13 @@ func (ac *accounts) loaded() error {
 	}
 	u := ac.defaultUser
 	for _, c := range ac.clients.all {
-		if c.user == u && !u.Open() {
-			c.setUser(u, c.authed && c.password != "" && u.Accepts([]byte(c.password)))
+		if c.User == u && !u.Open() {
+			c.setUser(u, !c.Anonymous && c.Password != "" && u.Accepts([]byte(c.Password)))
 		}
-		c.password = ""
+		if c.MustLogIn { // its next commands are not meant for its present user
+			c.setUser(c.User, false)
+		}
+		c.Password, c.MustLogIn = "", false
 	}
 	if len(ac.replaced) == 0 {
 		return nil

@@ -3,25 +3,17 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // This file implements WATCH. A unit that changes a watched key marks the watchers' transactions as failed.
-
-// watch is one key that one connection watches.
-type watch struct {
-	c       *conn
-	key     string // database and key, see dbKey
-	db      int
-	existed bool
-	unit    uint64 // the unit that began the watch; its own changes do not count
-}
 
 // watchTable finds the watches of a key.
 type watchTable struct {
 	ks      *engine.Keyspace
 	running *running
 
-	byKey map[string][]*watch
+	byKey map[string][]*session.Watch
 	buf   []byte
 }
 
@@ -30,11 +22,11 @@ func dbKey(dst []byte, db int, key []byte) []byte { return append(append(dst, by
 
 func (t *watchTable) watchCmd(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	if c.flags&inMulti != 0 {
+	if c.Tx.Open {
 		return command.Error("ERR WATCH inside MULTI is not allowed")
 	}
 	for _, key := range x.Args[1:] {
-		if c.flags&dirtyCAS == 0 {
+		if !c.Tx.Conflict {
 			t.add(c, key)
 		}
 	}
@@ -43,35 +35,35 @@ func (t *watchTable) watchCmd(x *command.Ctx) error {
 }
 
 func (t *watchTable) add(c *conn, key []byte) {
-	t.buf = dbKey(t.buf[:0], c.db.Index(), key)
+	t.buf = dbKey(t.buf[:0], c.DB.Index(), key)
 	list := t.byKey[string(t.buf)]
-	if len(c.watched) < len(list) { // an existing watch is in both: search the shorter
-		list = c.watched
+	if len(c.Watched) < len(list) { // an existing watch is in both: search the shorter
+		list = c.Watched
 	}
 	for _, w := range list {
-		if w.c == c && w.key == string(t.buf) {
+		if w.Session == &c.Session && w.Key == string(t.buf) {
 			return
 		}
 	}
-	w := &watch{c: c, key: string(t.buf), db: c.db.Index(), unit: t.running.units}
+	w := &session.Watch{Session: &c.Session, Key: string(t.buf), DB: c.DB.Index(), Unit: t.running.units}
 	// Has deletes the key if it has expired. Otherwise the deletion would look like a change later.
-	w.existed = c.db.Has(key)
-	t.byKey[w.key] = append(t.byKey[w.key], w)
-	c.watched = append(c.watched, w)
-	c.names += nameSize(len(w.key))
+	w.Existed = c.DB.Has(key)
+	t.byKey[w.Key] = append(t.byKey[w.Key], w)
+	c.Watched = append(c.Watched, w)
+	c.names += nameSize(len(w.Key))
 }
 
 func (t *watchTable) unwatchCmd(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	t.unwatch(c)
-	c.flags &^= dirtyCAS
+	c.Tx.Conflict = false
 	x.Reply.Status("OK")
 	return nil
 }
 
 func (t *watchTable) unwatch(c *conn) {
-	for _, w := range c.watched {
-		list := t.byKey[w.key]
+	for _, w := range c.Watched {
+		list := t.byKey[w.Key]
 		for i, o := range list {
 			if o == w {
 				list = append(list[:i], list[i+1:]...)
@@ -79,13 +71,13 @@ func (t *watchTable) unwatch(c *conn) {
 			}
 		}
 		if len(list) == 0 {
-			delete(t.byKey, w.key)
+			delete(t.byKey, w.Key)
 		} else {
-			t.byKey[w.key] = list
+			t.byKey[w.Key] = list
 		}
-		c.names -= nameSize(len(w.key))
+		c.names -= nameSize(len(w.Key))
 	}
-	c.watched = nil
+	c.Watched = nil
 }
 
 // changed makes EXEC fail for the clients that watch key.
@@ -95,8 +87,8 @@ func (t *watchTable) changed(db int, key []byte) {
 	}
 	t.buf = dbKey(t.buf[:0], db, key)
 	for _, w := range t.byKey[string(t.buf)] {
-		if w.unit != t.running.units {
-			w.c.flags |= dirtyCAS
+		if w.Unit != t.running.units {
+			w.Session.Tx.Conflict = true
 		}
 	}
 }
@@ -106,8 +98,8 @@ func (t *watchTable) changed(db int, key []byte) {
 func (t *watchTable) flushed(db int) {
 	for _, list := range t.byKey {
 		for _, w := range list {
-			if w.db == db && (w.existed || t.ks.DB(db).Alive([]byte(w.key[1:]))) {
-				w.c.flags |= dirtyCAS
+			if w.DB == db && (w.Existed || t.ks.DB(db).Alive([]byte(w.Key[1:]))) {
+				w.Session.Tx.Conflict = true
 			}
 		}
 	}
@@ -115,9 +107,9 @@ func (t *watchTable) flushed(db int) {
 
 // expired reports whether a key has expired since the client began to watch it.
 func (t *watchTable) expired(c *conn) bool {
-	for _, w := range c.watched {
-		alive := t.ks.DB(w.db).Has([]byte(w.key[1:])) // also of a key that did not exist: EXEC depends on it
-		if w.existed && !alive {
+	for _, w := range c.Watched {
+		alive := t.ks.DB(w.DB).Has([]byte(w.Key[1:])) // also of a key that did not exist: EXEC depends on it
+		if w.Existed && !alive {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"net"
 	"strconv"
@@ -9,14 +10,35 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/resp"
 )
 
+// await polls a condition on the event loop.
+func (s *Server) await(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	testwait.For(t, what, func() (ok bool) {
+		s.Do(func() { ok = done() })
+		return ok
+	})
+}
+
+var testThreads = flag.String("io-threads", "", "that parameter for the servers of testConfig")
+
+// testConfig is the configuration of most servers in this package.
+func testConfig() map[string]string {
+	config := map[string]string{"enable-debug-command": "yes"}
+	if *testThreads != "" {
+		config["io-threads"] = *testThreads
+	}
+	return config
+}
+
 // startServer runs a server in this process until the test ends.
 func startServer(t testing.TB, change func(o *Options)) *Server {
 	t.Helper()
-	o := Options{Addr: "none", Dir: t.TempDir(), Config: map[string]string{"enable-debug-command": "yes"}}
+	o := Options{Addr: "none", Dir: t.TempDir(), Config: testConfig()}
 	if change != nil {
 		change(&o)
 	}
@@ -39,7 +61,7 @@ type wire struct {
 
 func newWire(t testing.TB, nc net.Conn) *wire {
 	t.Helper()
-	nc.SetDeadline(time.Now().Add(time.Minute))
+	nc.SetDeadline(time.Now().Add(testwait.Timeout))
 	t.Cleanup(func() { nc.Close() })
 	return &wire{t: t, conn: nc, r: bufio.NewReader(nc)}
 }
@@ -68,6 +90,7 @@ func (w *wire) sendArgs(args ...[]byte) {
 	for _, a := range args {
 		buf = fmt.Appendf(buf, "$%d\r\n%s\r\n", len(a), a)
 	}
+	w.conn.SetWriteDeadline(time.Now().Add(testwait.Timeout))
 	if _, err := w.conn.Write(buf); err != nil {
 		w.t.Fatalf("send: %v", err)
 	}
@@ -91,6 +114,7 @@ func (w *wire) read() string {
 }
 
 func (w *wire) next() (string, error) {
+	w.conn.SetReadDeadline(time.Now().Add(testwait.Timeout))
 	v, err := reply.Read(w.r)
 	return oneLine(v), err
 }
@@ -125,7 +149,7 @@ func oneLine(v reply.Value) string {
 func (w *wire) awaitCommand(id, line string) {
 	w.t.Helper()
 	words := strings.Fields(strings.ToLower(line))
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	for range testwait.Polls() {
 		list := w.do("CLIENT LIST ID " + id)
 		if strings.HasPrefix(list, "-BUSY ") {
 			return

@@ -27,7 +27,7 @@ const input = name => h('label', {}, name, h(name === 'Value' ? 'textarea' : 'in
  * @param {string} title @param {Node[]} content @param {(values: string[]) => Promise<void>} save
  */
 function dialog(title, content, save) {
-  const result = h('div', {}), button = h('button', {class: 'main'}, 'Add');
+  const result = h('div'), button = h('button', 'main', 'Add');
   /** @param {Event} e */
   async function onsubmit(e) {
     e.preventDefault();
@@ -46,7 +46,7 @@ function dialog(title, content, save) {
 
 /** @param {number} db @returns {void} */
 export function addKey(db) {
-  const inputs = h('div', {}), draw = () => inputs.replaceChildren(...types[type.value].inputs.map(input));
+  const inputs = h('div'), draw = () => inputs.replaceChildren(...types[type.value].inputs.map(input));
   const type = h('select', {onchange: draw}, Object.keys(types).map(name => h('option', {}, name)));
   draw();
   dialog('New key', [input('Name'), h('label', {}, 'Type ', type), inputs], async ([key, ...values]) => {

@@ -1,5 +1,5 @@
 // The page's connection with the server: it logs in, and runs commands as the user.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 export const session = {user: '', token: '', readOnly: false, open: false};
 
@@ -35,15 +35,38 @@ export async function request(path, body) {
   throw new Refused(response.status, answer.error);
 }
 
+// adopt takes up a session. For another user it reloads the page and never returns: views, caches, dialogs and requests in flight all
+// belong to the previous one.
+async function adopt(next) {
+  if (session.user && session.user !== next.user) {
+    session.token = '';
+    document.body.replaceChildren();
+    location.reload();
+    await new Promise(() => {});
+  }
+  Object.assign(session, next);
+}
+
+// All tabs share the session's cookie, so they tell each other of a login or logout.
+const tabs = new BroadcastChannel(location.pathname);
+tabs.onmessage = e => { if (e.data === session.user) loggedOut(); else location.reload(); };
+
+export async function logout() {
+  await request('logout', {}).catch(() => {});
+  tabs.postMessage(null);
+}
+
 export async function login(user, password) {
-  Object.assign(session, await request('login', {User: user, Password: password}));
+  const next = await request('login', {User: user, Password: password});
+  tabs.postMessage(next.user);
+  await adopt(next);
 }
 
 // resume takes up the browser's session, or begins one without a password. It returns false if the server wants one.
 export async function resume() {
   for (const begin of [() => request('session'), () => request('login', {})]) {
     try {
-      Object.assign(session, await begin());
+      await adopt(await begin());
       return true;
     } catch (e) {
       if (e.status !== 401) throw e;

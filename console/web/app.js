@@ -1,6 +1,6 @@
 // The page: who is logged in, which view is open, and the keys of the keyboard.
 
-import {session, resume, login, request, onLogout} from './api.js';
+import {session, resume, login, logout, onLogout} from './api.js';
 import {h, note} from './dom.js';
 import {listen, onState} from './live.js';
 import {link, where} from './route.js';
@@ -62,11 +62,14 @@ function showStatus(snapshot) {
   status.className = silent ? 'bad' : '';
 }
 
-onState(text => { silent = text; if (text) { status.textContent = text; status.className = 'bad'; } });
+onState(text => {
+  if (text || silent) { status.textContent = text; status.className = 'bad'; }
+  silent = text;
+});
 
 // begin shows who is logged in. A view that is open stays as it is, with what somebody has typed there.
 function begin() {
-  who.replaceChildren(session.readOnly ? h('span', {class: 'tag'}, 'read-only') : '', h('span', {}, session.user),
+  who.replaceChildren(session.readOnly ? h('span', 'tag', 'read-only') : '', h('span', {}, session.user),
     h('button', {class: 'plain', onclick: end}, session.open ? 'Log in' : 'Log out'));
   stopStatus?.();
   stopStatus = listen(showStatus);
@@ -74,7 +77,9 @@ function begin() {
 }
 
 async function end() {
-  await request('logout', {}).catch(() => {});
+  await logout();
+  document.getElementById('toasts')?.replaceChildren();
+  document.title = 'evald';
   close?.();
   close = null;
   main.replaceChildren();
@@ -83,6 +88,7 @@ async function end() {
 
 // ask shows the login above the page.
 function ask(text) {
+  if (document.querySelector('dialog.login')) return;
   stopStatus?.();
   stopStatus = null;
   session.token = '';
@@ -93,18 +99,16 @@ function ask(text) {
   const result = h('div', {}, text && note(text));
   const box = h('dialog', {class: 'login', oncancel: e => e.preventDefault()}, h('form', {onsubmit: async e => {
     e.preventDefault();
-    const before = session.user;
     try {
       await login(user.value, password.value);
       box.remove();
-      if (session.user !== before) main.replaceChildren(); // what the other one saw
       begin();
     } catch (error) {
       result.replaceChildren(note(error.message.replace(/^WRONGPASS /, ''), true));
       password.select();
     }
   }}, h('h1', {}, 'Log in'), h('p', {}, 'Log in as an ACL user. Its permissions apply in the console.'),
-  h('label', {}, 'User', user), h('label', {}, 'Password', password), h('button', {class: 'main'}, 'Log in'), result));
+  h('label', {}, 'User', user), h('label', {}, 'Password', password), h('button', 'main', 'Log in'), result));
   document.body.append(box);
   box.showModal();
   password.focus();
@@ -150,7 +154,7 @@ function help() {
   const key = (k, what) => h('tr', {}, h('td', {}, h('kbd', {}, k)), h('td', {}, what));
   const box = h('dialog', {onclose: () => box.remove()}, h('h2', {}, 'Keys'), h('table', {}, key('/', 'search or filter'),
     menu.map(v => key(`g ${v.key}`, v.title)), key('j  k', 'next and previous row'), key('Esc', 'leave a field')),
-    h('form', {method: 'dialog'}, h('button', {class: 'main'}, 'Close')));
+    h('form', {method: 'dialog'}, h('button', 'main', 'Close')));
   document.body.append(box);
   box.showModal();
 }

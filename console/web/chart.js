@@ -10,12 +10,12 @@ function moveCursor(share) { for (const f of cursors) f(share); }
 
 // chart shows lines: {name, label, color}. With stack, each line lies on those before it. limit is a fixed highest value.
 export function chart({title, lines, format, stack, limit, hint}) {
-  const value = h('strong', {}), legend = h('span', {class: 'legend'}), top = h('span', {class: 'top'});
-  const paths = lines.map((l, i) => s('path', {class: (stack ? 'area' : 'line') + ' c' + (l.color ?? i + 1)}));
+  const value = h('strong'), legend = h('span', 'legend'), top = h('span', 'top');
+  const paths = lines.map((l, i) => s('path', (stack ? 'area' : 'line') + ' c' + (l.color ?? i + 1)));
   const mark = s('line', {class: 'cursor', y1: 0, y2: height, x1: -9, x2: -9});
   const svg = s('svg', {viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': title},
     s('line', {class: 'base', x1: 0, x2: width, y1: height - .5, y2: height - .5}), paths, mark);
-  const from = h('span', {}), to = h('span', {}, 'now');
+  const from = h('span'), to = h('span', {}, 'now');
   let points = [], columns = [];
 
   function describe(i) {
@@ -23,7 +23,7 @@ export function chart({title, lines, format, stack, limit, hint}) {
     value.textContent = p ? format(stack ? total(p) : p[columns[0]]) : '–';
     const order = lines.map((l, n) => [n, p?.[columns[n]] ?? 0]);
     if (stack) order.sort((a, b) => b[1] - a[1]); // there may be no room for all
-    legend.replaceChildren(...(lines.length < 2 ? [] : order.map(([n]) => h('span', {class: 'c' + (lines[n].color ?? n + 1)},
+    legend.replaceChildren(...(lines.length < 2 ? [] : order.map(([n]) => h('span', 'c' + (lines[n].color ?? n + 1),
       lines[n].label + ' ' + (p ? format(p[columns[n]]) : '–')))));
   }
   const total = p => columns.reduce((sum, c) => sum + (p[c] ?? 0), 0);
@@ -41,8 +41,8 @@ export function chart({title, lines, format, stack, limit, hint}) {
   svg.addEventListener('pointermove', e => moveCursor(e.offsetX / svg.clientWidth));
   svg.addEventListener('pointerleave', () => moveCursor(null));
 
-  const element = h('section', {class: 'chart', title: hint}, h('h3', {}, title), value, legend, h('div', {class: 'plot'}, svg, top),
-    h('div', {class: 'axis'}, from, to));
+  const element = h('section', {class: 'chart', title: hint}, h('h3', {}, title), value, legend, h('div', 'plot', svg, top),
+    h('div', 'axis', from, to));
   return {
     element,
     close: () => cursors.delete(cursor),
@@ -104,7 +104,7 @@ export function bars(list) {
   const highest = Math.max(...list.map(b => b.count), 1);
   return h('div', {class: 'bars', role: 'img', 'aria-label': list.map(b => `${b.label}: ${b.count}`).join(', ')},
     list.map(b => {
-      const bar = h('i', {});
+      const bar = h('i');
       bar.style.height = Math.max(b.count && 2, 56 * b.count / highest) + 'px';
       return h('span', {title: `${b.label}: ${b.count.toLocaleString('en')}`}, bar, h('small', {}, b.label));
     }));

@@ -13,7 +13,7 @@ function describe(state) {
 }
 
 export function open(main) {
-  const result = h('div', {}), box = h('div', {}), shards = h('div', {});
+  const result = h('div'), box = h('div'), shards = h('div');
   main.append(h('h1', {}, 'Cluster'), result, box, shards);
 
   async function load() {
@@ -35,14 +35,14 @@ export function open(main) {
     for (let i = 0; info[`node${i}`]; i++) {
       const [addr, ...state] = info[`node${i}`].split(' '), f = followers[addr], id = ids.find(n => n[1].startsWith(addr + '@'));
       const leads = addr === info.leader;
-      rows.push(h('tr', {}, h('td', {class: 'key'}, addr, id?.[2].includes('myself') && [' ', h('span', {class: 'tag'}, 'this node')], leads && [' ', h('span', {class: 'tag lead'}, 'leader')]),
-        h('td', {}, describe(state.join(' '))), h('td', {class: 'number'}, f ? number(Math.max(0, info.master_repl_offset - f.offset)) : '–'),
-        h('td', {class: 'number'}, f ? seconds(Number(f.lag)) : '–'),
-        h('td', {class: 'number'}, !leads && id && !session.readOnly && h('button', {onclick: () => ask(addr, id[0], info.leader, f && info.master_repl_offset - f.offset)}, 'Make leader …'))));
+      rows.push(h('tr', {}, h('td', 'key', addr, id?.[2].includes('myself') && [' ', h('span', 'tag', 'this node')], leads && [' ', h('span', 'tag lead', 'leader')]),
+        h('td', {}, describe(state.join(' '))), h('td', 'number', f ? number(Math.max(0, info.master_repl_offset - f.offset)) : '–'),
+        h('td', 'number', f ? seconds(Number(f.lag)) : '–'),
+        h('td', 'number', !leads && id && !session.readOnly && h('button', {onclick: () => ask(addr, id[0], info.leader, f && info.master_repl_offset - f.offset)}, 'Make leader …'))));
     }
-    box.replaceChildren(h('p', {class: info.leader === 'nobody' ? 'note bad' : 'note'}, info.leader === 'nobody' ? `No leader: ${info.leader_because}`
+    box.replaceChildren(h('p', info.leader === 'nobody' ? 'note bad' : 'note', info.leader === 'nobody' ? `No leader: ${info.leader_because}`
       : `${info.leader} has been the leader since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
-    h('section', {}, h('div', {class: 'scroll'}, h('table', {}, thead(['Node', 'State', 'Entries behind', 'Last contact', ''], i => i > 1),
+    h('section', {}, h('div', 'scroll', h('table', {}, thead(['Node', 'State', 'Entries behind', 'Last contact', ''], i => i > 1),
       h('tbody', {}, rows)))));
   }
 

@@ -22,9 +22,9 @@ const maxNames = 10000; // JSON.OBJKEYS has no pages
 
 /** @param {KeyView} view */
 export async function showDocument(view) {
-  const {box} = view, path = box.dataset.path ?? '$', body = h('div', {}), result = h('div', {});
+  const {box} = view, path = box.dataset.path ?? '$', body = h('div'), result = h('div');
   const field = h('input', {type: 'search', value: path, 'aria-label': 'JSONPath', onchange: () => open(view, field.value)});
-  box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, 'JSON document'), field,
+  box.replaceChildren(h('div', 'tools', h('h2', {}, 'JSON document'), field,
     path !== '$' && h('button', {onclick: () => open(view, '$')}, 'Root')), result, body);
   await attempt(result, () => showPath(view, path, body));
 }
@@ -75,8 +75,8 @@ async function showChildren(view, path, isArray, box) {
     const sizes = (await ask(view, paths.map(p => ['JSON.DEBUG', 'MEMORY', key, p]))).map(([size]) => size ?? 0);
     const texts = await ask(view, paths.map((p, i) => [sizes[i] > previewBytes ? 'JSON.TYPE' : 'JSON.GET', key, p]));
     return {next: from + pageRows < length ? from + pageRows : null, rows: children.map((child, i) => h('tr', {},
-      h('td', {class: 'key'}, h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
-      h('td', {class: 'value'}, sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : show(texts[i]?.slice(1, -1) ?? ''))))};
+      h('td', 'key', h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
+      h('td', 'value', sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : show(texts[i]?.slice(1, -1) ?? ''))))};
   };
   await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read, more: '',
     heads: [[isArray ? 'Index' : 'Member'], ['Value']]});

@@ -1,7 +1,8 @@
 // Elements of the page. Data only ever becomes text: nothing here reads HTML.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 // h makes an element. An attribute whose name begins with "on" is a listener; false, null and undefined leave it out.
+// A string instead of the attributes is the class.
 export function h(name, attributes, ...children) { return fill(document.createElement(name), attributes, children); }
 
 // s makes an element of SVG.
@@ -10,6 +11,7 @@ export function s(name, attributes, ...children) {
 }
 
 function fill(element, attributes, children) {
+  if (typeof attributes === 'string') attributes = {class: attributes};
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
     else if (name === 'value') element.value = value;

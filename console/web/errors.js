@@ -13,7 +13,7 @@ const times = n => n === 1 ? 'once' : `${number(n)} times`;
 
 /** @type {(text: string, declared: string[], more?: HTMLElement) => HTMLElement} */
 const message = (text, declared, more) =>
-  h('div', {class: declared.includes(text.split(' ')[0]) ? 'message declared' : 'message'}, h('code', {}, show(text)), more);
+  h('div', declared.includes(text.split(' ')[0]) ? 'message declared' : 'message', h('code', {}, show(text)), more);
 
 /**
  * errorLog shows the errors of one function, or of all.
@@ -22,7 +22,7 @@ const message = (text, declared, more) =>
  * @returns {{element: HTMLElement, load: (stats?: Record<string, any>) => Promise<void>}}
  */
 export function errorLog(name, declared) {
-  const list = h('div', {}), result = h('div', {}), tools = h('p', {}), opened = new Set();
+  const list = h('div'), result = h('div'), tools = h('p'), opened = new Set();
   let recording = false, whole = false, shown = '';
   const label = () => { record.textContent = recording ? 'Stop recording' : 'Record failures'; };
   const record = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
@@ -44,11 +44,11 @@ export function errorLog(name, declared) {
     for (const g of groups) g.declared = await declared(g.name);
     const items = groups.length ? groups.map(g => group(g, !name, opened)) : byCode(stats, name ? await declared(name) : []);
     const hidden = whole ? 0 : items.splice(firstGroups).length;
-    const next = h('div', {}, items.length > 0 && h('ul', {class: 'plain errors'}, items),
+    const next = h('div', {}, items.length > 0 && h('ul', 'plain errors', items),
       hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })},
         `Show ${hidden} older`)),
-      log instanceof Reply ? h('p', {class: 'soft'}, `The error log is not available: ${show(log.message)}`)
-        : items.length === 0 && h('p', {class: 'empty'}, 'None.'));
+      log instanceof Reply ? h('p', 'soft', `The error log is not available: ${show(log.message)}`)
+        : items.length === 0 && h('p', 'empty', 'None.'));
     if (next.textContent !== shown) list.replaceChildren(next); // else the focus and the selection stay
     shown = next.textContent;
   }
@@ -66,7 +66,7 @@ function group(g, named, opened) {
   const included = /^.*?\.lua:\d+/i.exec(g.stack[0]);
   const line = g.line ? `line ${g.line}${included ? ` (${show(included[0])})` : ''}` : g.stack.length > 0 ? `at ${show(g.stack[0])}` : 'returned';
   const place = [line, g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
-  return h('li', {}, h('p', {class: 'soft'}, named && [scriptLink(g.name, g.label), ', '], place.filter(Boolean).join(', ')),
+  return h('li', {}, h('p', 'soft', named && [scriptLink(g.name, g.label), ', '], place.filter(Boolean).join(', ')),
     /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && message(text, g.declared, h('small', {}, ` ${times(g.messages[i + 1])}`))),
     h('details', {open: opened.has(g.id), ontoggle: (/** @type {ToggleEvent} */ e) => e.newState === 'open' ? opened.add(g.id) : opened.delete(g.id)}, h('summary', {}, 'Last call'),
       h('dl', {}, row('Caller', [[g.user, g.addr, g.client, `database ${g.db}`].filter(Boolean).join(', ')]), row('Keys', g.keys),
@@ -80,7 +80,7 @@ function byCode(stats, declared) {
   const counts = map(stats?.errors);
   return Object.entries(map(stats?.last_errors)).map(([text, at]) => {
     const [code] = text.split(' ');
-    return h('li', {}, h('p', {class: 'soft'}, `Any ${show(code)} error: ${times(counts[code])}. The newest, ${ago(at)}:`),
+    return h('li', {}, h('p', 'soft', `Any ${show(code)} error: ${times(counts[code])}. The newest, ${ago(at)}:`),
       message(text, declared));
   });
 }

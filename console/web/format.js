@@ -1,5 +1,5 @@
 // Numbers as people read them.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 export const none = '–';
 

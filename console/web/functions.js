@@ -23,18 +23,18 @@ function all(main) {
     {name: 'name', title: 'Name', value: f => `${f.title} ${f.name}`, cell: f => scriptLink(f.name, f.title)},
     {name: 'library', title: 'Library', cell: f => f.own ? h('a', {href: link('library', f.library)}, f.library) : f.library},
     {name: 'time', title: 'Time', number: true, class: 'share', cell: f => {
-      const bar = h('i', {class: 'bar'});
+      const bar = h('i', 'bar');
       bar.style.width = 100 * f.time / total + '%';
       return [micros(f.time), bar];
     }},
     {name: 'calls', title: 'Calls', number: true, cell: f => number(f.calls)},
     {name: 'p50', title: 'p50', number: true, cell: f => f.calls ? micros(f.p50) : '–'},
     {name: 'p99', title: 'p99', number: true, cell: f => f.calls ? micros(f.p99) : '–'},
-    {name: 'errors', title: 'Errors', number: true, cell: f => f.undeclared ? h('span', {class: 'tag bad'}, number(f.errors)) : number(f.errors)},
+    {name: 'errors', title: 'Errors', number: true, cell: f => f.undeclared ? h('span', 'tag bad', number(f.errors)) : number(f.errors)},
     {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
-  const result = h('div', {}), log = errorLog(undefined, declared);
-  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), h('section', {}, log.element));
+  const result = h('div'), log = errorLog(undefined, declared);
+  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', 'next', 'Error log'), h('section', {}, log.element));
   const load = () => attempt(result, async () => {
     const [stats, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
     if (stats instanceof Reply) throw stats;
@@ -75,20 +75,20 @@ function waitTable(s) {
 }
 
 function one(main, name) {
-  const waits = h('div', {class: 'scroll'});
-  const result = h('div', {}), figures = h('div', {class: 'figures'}), histogram = h('div', {}), errors = errorLog(name, declaredErrors()), calls = h('div', {});
+  const waits = h('div', 'scroll');
+  const result = h('div'), figures = h('div', 'figures'), histogram = h('div'), errors = errorLog(name, declaredErrors()), calls = h('div');
   const code = source(), trial = tryIt(name, () => code.text());
   const measure = h('button', {onclick: () => attempt(result, async () => {
     await command('SCRIPT', 'PROFILE', name, measuring ? 'OFF' : 'ON');
     await load();
   })});
-  const edit = h('span', {class: 'soft'}), heading = h('h1', {}, name);
+  const edit = h('span', 'soft'), heading = h('h1', {}, name);
   let measuring = false, own = false;
-  main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '),
+  main.append(h('p', 'path', h('a', {href: link('functions')}, 'Functions'), ' / '),
     heading, result, figures,
-    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
-    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
-    h('div', {class: 'pair wide'}, h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
+    h('div', 'pair', h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
+    h('div', 'pair', h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
+    h('div', 'pair wide', h('section', {}, h('div', 'tools', h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
     const [stats, text, profile] = await run([['SCRIPT', 'STATS', name], ['SCRIPT', 'SHOW', name], ['SCRIPT', 'PROFILE', name, 'REPORT']]);
@@ -110,7 +110,7 @@ function one(main, name) {
       steps.push({label: micros(Number(s.histogram_usec[i])), count: s.histogram_usec[i + 1] - before});
       before = s.histogram_usec[i + 1];
     }
-    histogram.replaceChildren(steps.length ? bars(steps) : h('p', {class: 'empty'}, 'It has not run yet.'));
+    histogram.replaceChildren(steps.length ? bars(steps) : h('p', 'empty', 'It has not run yet.'));
     measuring = !(profile instanceof Reply);
     const {lines: measured = [], measured: runs = 1, uncounted_usec: uncounted} = measuring ? map(profile) : {}, lines = measured.map(map);
     measure.textContent = measuring ? 'Stop profiling' : 'Profile lines';

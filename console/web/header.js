@@ -9,7 +9,7 @@ export const isScript = name => /^[0-9a-f]{40}$/.test(name);
 
 /** @type {(sha: string, label: string) => unknown[]} */
 export const scriptLink = (sha, label) => [h('a', {href: link('functions', sha)}, show(label)),
-  !sha.startsWith(label) && h('span', {class: 'soft'}, ' ' + sha.slice(0, 8))];
+  !sha.startsWith(label) && h('span', 'soft', ' ' + sha.slice(0, 8))];
 
 /** @type {(name: string, source: string, call?: object) => Promise<any>} */
 export const header = (name, source, call) => request('header', {Source: source, Name: isScript(name) ? '' : name, Call: call});

@@ -17,12 +17,12 @@ const smallDump = 256 << 10; // bytes: DUMP of more would hold the loop up
 const other = new Error('Another client has changed this value. Refresh to see it.');
 
 export function openKey(main, db, key) {
-  const facts = h('div', {class: 'figures'}), value = h('section', {}), result = h('div', {});
+  const facts = h('div', 'figures'), value = h('section'), result = h('div');
   const prefix = key.match(/^.*[:/|]/s)?.[0];
-  const actions = h('span', {class: 'tools'});
-  main.append(h('p', {class: 'path'}, h('a', {href: link('keys', db)}, 'All keys'),
+  const actions = h('span', 'tools');
+  main.append(h('p', 'path', h('a', {href: link('keys', db)}, 'All keys'),
     prefix && [' ', h('a', {class: 'key', href: prefixLink(db, prefix)}, show(prefix))]),
-    h('div', {class: 'tools'}, h('h1', {class: 'key'}, show(key) || '(empty name)'), actions), result, facts, value);
+    h('div', 'tools', h('h1', 'key', show(key) || '(empty name)'), actions), result, facts, value);
 
   // all runs commands, and throws the first error among the replies. A SET that finds another value than expected replies null.
   async function all(commands) {
@@ -105,7 +105,7 @@ export function openKey(main, db, key) {
     const box = h('dialog', {onclose: () => box.remove()}, h('h2', {}, 'Time to live'), h('form', {method: 'dialog', onsubmit: () => attempt(result, () =>
       field.value === '' ? change('The key no longer expires.', ['PERSIST', key], back)
         : change(`The key expires in ${seconds(Number(field.value))}.`, ['EXPIRE', key, field.value], Number(field.value) > 0 && back))},
-    h('label', {}, 'Seconds; empty for no expiry', field), h('button', {class: 'main'}, 'Set')));
+    h('label', {}, 'Seconds; empty for no expiry', field), h('button', 'main', 'Set')));
     document.body.append(box);
     box.showModal();
   }

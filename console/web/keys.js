@@ -20,14 +20,14 @@ function browse(main, db) {
   const search = h('input', {type: 'search', 'aria-label': 'Search keys', placeholder: 'Key prefix, or a pattern with *  /',
     value: where().parameters.search ?? '', spellcheck: 'false', autocapitalize: 'off', oninput: () => { clearTimeout(timer); timer = setTimeout(begin, 200); }});
   const databases = h('select', {'aria-label': 'Database', onchange: () => { location.hash = link('keys', databases.value); }});
-  const body = h('tbody', {}), state = h('span', {class: 'count', role: 'status'}), result = h('div', {});
+  const body = h('tbody'), state = h('span', {class: 'count', role: 'status'}), result = h('div');
   const on = h('button', {onclick: () => scan()}, 'Scan more');
   const create = !session.readOnly && h('button', {onclick: () => addKey(db)}, 'New key …');
-  const path = h('p', {class: 'path'});
+  const path = h('p', 'path');
   let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0, prefix = '', pattern = '*';
 
-  main.append(h('h1', {}, 'Keys'), h('div', {class: 'table'}, h('div', {class: 'tools'}, search, databases, state, on, create), path, result,
-    h('div', {class: 'scroll'}, h('table', {class: 'keys'}, thead(['Name', 'Type', 'TTL', 'Memory', 'Keys'], i => i > 1), body))));
+  main.append(h('h1', {}, 'Keys'), h('div', 'table', h('div', 'tools', search, databases, state, on, create), path, result,
+    h('div', 'scroll', h('table', 'keys', thead(['Name', 'Type', 'TTL', 'Memory', 'Keys'], i => i > 1), body))));
 
   async function begin() {
     search_++;
@@ -104,13 +104,13 @@ function browse(main, db) {
         const sizes = facts.splice(0, Math.min(samples, r.keys.length)).filter(n => typeof n === 'number');
         const memory = sizes.length && sizes.reduce((a, b) => a + b, 0) / sizes.length * r.count * share;
         return h('tr', {}, h('td', {}, h('a', {class: 'key', href: prefixLink(db, r.name)}, show(r.name) + '…')),
-          h('td', {colspan: 2}), h('td', {class: 'number'}, memory ? '≈ ' + bytes(memory) : '–'),
-          h('td', {class: 'number'}, (share > 1 ? '≈ ' : '') + number(Math.round(r.count * share))));
+          h('td', {colspan: 2}), h('td', 'number', memory ? '≈ ' + bytes(memory) : '–'),
+          h('td', 'number', (share > 1 ? '≈ ' : '') + number(Math.round(r.count * share))));
       }
       const [type, ttl, memory] = facts.splice(0, 3);
       return h('tr', {}, h('td', {}, h('a', {class: 'key', href: link('keys', db, r.key)}, show(r.key) || '(empty name)')),
-        h('td', {}, typeof type === 'string' ? type : '–'), h('td', {class: 'number'}, ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : '–'),
-        h('td', {class: 'number'}, typeof memory === 'number' ? bytes(memory) : '–'), h('td', {class: 'number'}));
+        h('td', {}, typeof type === 'string' ? type : '–'), h('td', 'number', ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : '–'),
+        h('td', 'number', typeof memory === 'number' ? bytes(memory) : '–'), h('td', 'number'));
     }));
     if (!list.length) body.append(h('tr', {}, h('td', {class: 'empty', colspan: 5}, cursor === '0' ? 'No key has this prefix.' : 'None yet.')));
   }

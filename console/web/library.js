@@ -1,7 +1,7 @@
 // A library of one's own: an editor that checks while one types, and the versions to which one can go back.
 
 import {command, map, request, run, session, Reply} from './api.js';
-import {h, attempt, toast} from './dom.js';
+import {h, attempt, show, toast} from './dom.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {editor} from './source.js';
@@ -19,12 +19,13 @@ redis.register_function('hello', hello)
 `;
 
 export function open(main, [name]) {
-  const result = h('div', {}), mistakes = h('ul', {class: 'plain mistakes', 'aria-live': 'polite'}), place = h('div', {});
+  const result = h('div'), mistakes = h('ul', {class: 'plain mistakes', 'aria-live': 'polite'}), place = h('div');
+  const owner = h('p', {class: 'soft owner', hidden: true});
   let write = null, timer = 0, current = '';
-  const state = h('span', {class: 'count'}), load = h('button', {class: 'main', disabled: session.readOnly, title: 'Ctrl S', onclick: () => attempt(result, save)}, 'Load');
+  const state = h('span', 'count'), load = h('button', {class: 'main', disabled: session.readOnly, title: 'Ctrl S', onclick: () => attempt(result, save)}, 'Load');
 
   const list = table({search: 'Filter versions', sort: '-since', columns: [
-    {name: 'version', title: 'Version', number: true, cell: v => [number(v.version), v.current ? [' ', h('span', {class: 'tag lead'}, 'current')] : '']},
+    {name: 'version', title: 'Version', number: true, cell: v => [number(v.version), v.current ? [' ', h('span', 'tag lead', 'current')] : '']},
     {name: 'since', title: 'Current since', number: true, cell: v => clock(v.since, true)},
     {name: 'size', title: 'Size', number: true, cell: v => bytes(v.size)},
     {name: 'calls', title: 'Calls', number: true, cell: v => number(v.calls)},
@@ -37,8 +38,8 @@ export function open(main, [name]) {
         await read(true);
       })}, 'Roll back')]},
   ]});
-  main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '), h('h1', {}, name ? `Library ${name}` : 'New library'), result,
-    h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), state, load), place, mistakes), ...(name ? [h('h2', {class: 'next'}, 'Versions'), list.element] : []));
+  main.append(h('p', 'path', h('a', {href: link('functions')}, 'Functions'), ' / '), h('h1', {}, name ? `Library ${name}` : 'New library'), owner, result,
+    h('section', {}, h('div', 'tools', h('h2', {}, 'Source'), state, load), place, mistakes), ...(name ? [h('h2', 'next', 'Versions'), list.element] : []));
 
   // check asks for mistakes a moment after the last key.
   function check(text) {
@@ -50,7 +51,7 @@ export function open(main, [name]) {
       if (text !== write.text()) return;
       write.mark(found.map(f => f.line));
       mistakes.replaceChildren(...(found.length ? found.map(f => h('li', {}, h('button', {class: 'plain', onclick: () => write.go(f.line, f.column)}, `Line ${f.line}`), ' ', f.text,
-        h('small', {}, ` ${f.rule}`))) : [h('li', {class: 'soft'}, 'No problems found.')]));
+        h('small', {}, ` ${f.rule}`))) : [h('li', 'soft', 'No problems found.')]));
     }), 300);
   }
 
@@ -75,9 +76,18 @@ export function open(main, [name]) {
     if (loaded !== name) location.hash = link('library', loaded); else await read(false);
   }
 
+  // Only TRIGGER LIST names the owner of a library without flagged functions.
+  async function readOwner() {
+    const replies = await run([['FUNCTION', 'LIST', 'ALL', 'LIBRARYNAME', name], ['TRIGGER', 'LIST']]);
+    const [libraries, callbacks] = replies.map(r => r instanceof Reply ? [] : r.map(map));
+    const owned = libraries.find(l => l.library_name === name && l.run_as_owner) ?? callbacks.find(c => c.library === name);
+    owner.hidden = !owned;
+    owner.textContent = owned?.owner ? `Owner: ${show(owned.owner)}` : `No owner: run TRIGGER OWNER ${name} <user>.`;
+  }
+
   async function read(replace) {
-    const [reply] = name ? await run([['FUNCTION', 'VERSIONS', name, 'WITHCODE']]) : [[]];
-    if (reply instanceof Reply) throw reply;
+    if (name) await readOwner();
+    const reply = name ? await command('FUNCTION', 'VERSIONS', name, 'WITHCODE') : [];
     const versions = reply.map(map).map(v => {
       const functions = Object.values(map(v.functions)).map(map), sum = f => functions.reduce((n, x) => n + x[f], 0);
       return {...v, code: v.library_code, calls: sum('calls'), errors: sum('errors'), p99: Math.max(0, ...functions.map(f => Number(f.p99_usec)))};

@@ -32,12 +32,13 @@ function follow() {
     source.onerror = () => {
       if (source.readyState === EventSource.CLOSED) { // refused: the reason is in the answer to a request
         stop();
+        newest = null;
         request('history').then(follow, e => {
           if (e.status === 401) return; // whoever logs in again listens again
-          if (e.status !== 403) tell(e.message);
+          tell(e.status === 403 ? '' : e.message);
           setTimeout(follow, e.status === 403 ? 60e3 : 1000);
         });
-      } else tell('The server is not responding');
+      }
     };
   } else if (!wanted && source) stop();
 }
@@ -46,8 +47,9 @@ function stop() { source?.close(); source = null; }
 
 document.addEventListener('visibilitychange', follow);
 
-// The HTTP port answers also while a command holds the loop up. Then there is no news.
+// The stream stays open while a command blocks the loop.
 setInterval(() => {
   const silent = Math.round((Date.now() - heard) / 1000);
-  if (source?.readyState === EventSource.OPEN && silent > 6) tell(`The event loop has been busy for ${silent} s`);
+  if (!source || silent <= 6) return;
+  tell(source.readyState === EventSource.OPEN ? `The event loop has been busy for ${silent} s` : 'The server is not responding');
 }, 1000);

@@ -12,9 +12,9 @@ function pairs(title, list) {
   if (list instanceof Reply) throw list;
   const rows = [];
   for (let i = 0; i + 1 < list.length && rows.length < mostRows; i += 2) {
-    rows.push(h('tr', {}, h('th', {scope: 'row'}, show(String(list[i]))), h('td', {class: 'value'}, show(String(list[i + 1] ?? '–')))));
+    rows.push(h('tr', {}, h('th', {scope: 'row'}, show(String(list[i]))), h('td', 'value', show(String(list[i + 1] ?? '–')))));
   }
-  return [h('h2', {}, title), h('table', {class: 'value'}, h('tbody', {}, rows))];
+  return [h('h2', {}, title), h('table', 'value', h('tbody', {}, rows))];
 }
 
 /** @param {{db: number, key: string, type: string, box: HTMLElement}} view @returns {Promise<void>} */

@@ -62,7 +62,7 @@ export function open(main) {
     if (lines.push(line) > maxEntries) lines.shift();
     at = lines.length;
     input.value = '';
-    log.append(h('div', {}, h('code', {class: 'soft'}, '> ' + show(line)), result));
+    log.append(h('div', {}, h('code', 'soft', '> ' + show(line)), result));
     if (log.children.length > maxEntries) log.firstChild.remove();
     pending = pending.then(async () => { // commands run in the order in which they were typed
       await attempt(result, async () => result.replaceChildren(...await execute(split(line))));
@@ -71,6 +71,6 @@ export function open(main) {
   }
 
   main.append(h('h1', {}, 'Prompt'),
-    h('section', {class: 'prompt'}, log, h('form', {class: 'tools', onsubmit: submit}, label, input)));
+    h('section', 'prompt', log, h('form', {class: 'tools', onsubmit: submit}, label, input)));
   input.focus();
 }

@@ -19,7 +19,7 @@ const words = q => show([...q.keys, ...q.args].join(' ').slice(0, 200));
 const columns = [
   {name: 'function', title: 'Function', class: 'value', cell: (/** @type {Row} */ q) => h('a', {href: link('functions', q.function)}, show(q.function))},
   {name: 'call', title: 'Keys and arguments', class: 'value', value: words, cell: (/** @type {Row} */ q) =>
-    [h('code', {}, words(q)), q.db ? ` in database ${q.db}` : '', q.error ? h('small', {class: 'below'}, show(q.error)) : '']},
+    [h('code', {}, words(q)), q.db ? ` in database ${q.db}` : '', q.error ? h('small', 'below', show(q.error)) : '']},
   {name: 'user', title: 'User', cell: (/** @type {Row} */ q) => show(q.user)},
   figure('subscribers', 'Subscribers', q => number(q.subscribers)),
   figure('runs', 'Runs', q => number(q.runs)),
@@ -48,7 +48,7 @@ function figures(now, before) {
 
 /** @param {HTMLElement} main @returns {() => void} */
 export function open(main) {
-  const result = h('div', {}), summary = h('div', {class: 'figures'});
+  const result = h('div'), summary = h('div', 'figures');
   const list = table(/** @type {any} */ ({columns, sort: '-usec', rowClass: (/** @type {Row} */ q) => q.error ? 'bad' : '',
     empty: 'No client has subscribed to a live query on this node.'}));
   /** @type {Row | undefined} */

@@ -44,5 +44,5 @@ export function queues(db, name) {
     dead.show(jobs);
     dead.element.hidden = !jobs.length;
   }
-  return {element: h('div', {id: 'queues'}, h('h2', {}, 'Queues'), h('div', {class: 'pair'}, list.element, dead.element)), load};
+  return {element: h('div', {id: 'queues'}, h('h2', {}, 'Queues'), h('div', 'pair', list.element, dead.element)), load};
 }

@@ -1,5 +1,5 @@
 // Addresses of views: #/functions/lock_acquire?sort=-calls. Whoever opens one sees the same.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 import {toBytes, fromBytes} from './api.js';
 

@@ -24,7 +24,7 @@ function plot(points, buckets) {
   /** @param {number[]} p @param {number} column */
   const at = (p, column) =>
     `${x(p).toFixed(1)} ${(height - 4 - (height - 8) * (high === low ? .5 : (p[column] / 2 - low / 2) / (high / 2 - low / 2))).toFixed(1)}`;
-  const mark = s('line', {class: 'cursor', y1: 0, y2: height, x1: -9, x2: -9}), value = h('strong', {}), time = h('h3', {});
+  const mark = s('line', {class: 'cursor', y1: 0, y2: height, x1: -9, x2: -9}), value = h('strong'), time = h('h3');
   const svg = s('svg', {viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img',
     'aria-label': `Values from ${figure(low)} to ${figure(high)}`},
   s('path', {class: 'band c1', d: 'M' + [...points.map(p => at(p, 3)), ...points.map(p => at(p, 2)).reverse()].join('L') + 'Z'}),
@@ -41,9 +41,9 @@ function plot(points, buckets) {
     describe(nearest);
   });
   describe(points[points.length - 1]);
-  return h('section', {class: 'chart series'}, time, value,
-    h('div', {class: 'plot'}, svg, h('span', {class: 'top'}, figure(high)), h('span', {class: 'top bottom'}, figure(low))),
-    h('div', {class: 'axis'}, h('span', {}, when(begin)), h('span', {}, when(end))));
+  return h('section', 'chart series', time, value,
+    h('div', 'plot', svg, h('span', 'top', figure(high)), h('span', 'top bottom', figure(low))),
+    h('div', 'axis', h('span', {}, when(begin)), h('span', {}, when(end))));
 }
 
 /** @param {any} value @returns {string} a list in TS.INFO, such as the labels, on one line */
@@ -57,7 +57,7 @@ export async function showSeries({db, key, box}) {
     if (failure) throw failure;
     return replies;
   }
-  const [list] = await ask(['TS.INFO', key]), info = new Map(), picture = h('div', {});
+  const [list] = await ask(['TS.INFO', key]), info = new Map(), picture = h('div');
   for (let i = 0; i < list.length; i += 2) info.set(String(list[i]), list[i + 1]);
   const first = Number(info.get('firstTimestamp')), last = Number(info.get('lastTimestamp'));
 
@@ -77,6 +77,6 @@ export async function showSeries({db, key, box}) {
   }
   const buttons = ranges.map(([name, span]) => h('button', {onclick: () => attempt(picture, () => draw(span))}, name));
   await draw(Infinity);
-  box.replaceChildren(h('div', {class: 'ranges'}, buttons), picture, h('h2', {}, 'TS.INFO'), h('table', {class: 'value'}, h('tbody', {},
-    [...info].map(([name, value]) => h('tr', {}, h('th', {scope: 'row'}, name), h('td', {class: 'value'}, show(joined(value))))))));
+  box.replaceChildren(h('div', 'ranges', buttons), picture, h('h2', {}, 'TS.INFO'), h('table', 'value', h('tbody', {},
+    [...info].map(([name, value]) => h('tr', {}, h('th', {scope: 'row'}, name), h('td', 'value', show(joined(value))))))));
 }

@@ -54,6 +54,6 @@ export async function shardTable() {
       s.Slots.replaceAll(',', ', ') || 'none'];
     return h('tr', {}, cells.map(c => h('td', {}, c)));
   });
-  return h('section', {}, h('div', {class: 'scroll'}, h('table', {},
+  return h('section', {}, h('div', 'scroll', h('table', {},
     thead(['Shard', 'Leader', 'Nodes up', 'Slots'], () => false), h('tbody', {}, rows))));
 }

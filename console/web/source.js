@@ -12,7 +12,7 @@ export function lua(text) {
   const lines = [[]];
   const add = (part, kind) => part.split('\n').forEach((piece, i) => {
     if (i > 0) lines.push([]);
-    if (piece) lines.at(-1).push(kind ? h('span', {class: kind}, piece) : piece);
+    if (piece) lines.at(-1).push(kind ? h('span', kind, piece) : piece);
   });
   let at = 0;
   for (const m of text.matchAll(tokens)) {
@@ -36,9 +36,9 @@ export function source() {
         shown = text;
         times = [];
         body.replaceChildren(...lua(text.replace(/\n$/, '')).map((parts, i) => {
-          const time = h('span', {class: 'time'});
+          const time = h('span', 'time');
           times.push(time);
-          return h('div', {}, h('span', {class: 'no'}, i + 1), time, h('code', {}, parts.length ? parts : ' '));
+          return h('div', {}, h('span', 'no', i + 1), time, h('code', {}, parts.length ? parts : ' '));
         }));
         const at = definition(text, name);
         if (at > 0) body.scrollTop = body.children[at].offsetTop - body.offsetTop - 8;
@@ -87,12 +87,12 @@ export function editor({text, readOnly, changed, save}) {
   function draw() {
     const lines = lua(field.value);
     colours.replaceChildren(...lines.flatMap(parts => [...parts, '\n']));
-    numbers.replaceChildren(...lines.map((_, i) => h('span', {class: marked.has(i + 1) && 'wrong'}, i + 1)));
+    numbers.replaceChildren(...lines.map((_, i) => h('span', marked.has(i + 1) && 'wrong', i + 1)));
     field.rows = lines.length;
   }
   draw();
   return {
-    element: h('div', {class: 'editor'}, numbers, h('div', {class: 'layers'}, colours, field)),
+    element: h('div', 'editor', numbers, h('div', 'layers', colours, field)),
     text: () => field.value,
     set(text) { field.value = text; draw(); changed(text); },
     mark(lines) { marked = new Set(lines); draw(); },

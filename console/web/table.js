@@ -1,5 +1,5 @@
 // Tables that sort by a click on a column's name, and filter by what one types.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 import {h} from './dom.js';
 import {where, setParameter} from './route.js';
@@ -8,13 +8,13 @@ import {where, setParameter} from './route.js';
 // shown. The order and the filter are part of the address, so a link to the page has them. id tells two tables of a page apart.
 export function table({columns, sort, search = 'Filter', empty = 'No entries.', more = [], rowClass, id = ''}) {
   let rows = null;
-  const body = h('tbody', {}), count = h('span', {class: 'count'});
+  const body = h('tbody'), count = h('span', 'count');
   const filter = h('input', {type: 'search', placeholder: search + '  /', 'aria-label': search, value: where().parameters[id + 'filter'] ?? '',
     oninput: () => { setParameter(id + 'filter', filter.value); draw(); }});
   const heads = columns.map(c => h('th', {scope: 'col', class: c.number && 'number'},
     h('button', {onclick: () => { order(c); draw(); }}, c.title)));
-  const element = h('div', {class: 'table stacked'}, h('div', {class: 'tools'}, filter, count, more),
-    h('div', {class: 'scroll'}, h('table', {}, h('thead', {}, h('tr', {}, heads)), body)));
+  const element = h('div', 'table stacked', h('div', 'tools', filter, count, more),
+    h('div', 'scroll', h('table', {}, h('thead', {}, h('tr', {}, heads)), body)));
 
   const present = () => {
     const by = where().parameters[id + 'sort'] ?? sort ?? columns[0].name;
@@ -42,7 +42,7 @@ export function table({columns, sort, search = 'Filter', empty = 'No entries.', 
       return down ? -less : less;
     });
     const shown = found.slice(0, 500);
-    body.replaceChildren(...shown.map(r => h('tr', {class: rowClass?.(r)}, columns.map(c =>
+    body.replaceChildren(...shown.map(r => h('tr', rowClass?.(r), columns.map(c =>
       h('td', {class: c.number ? 'number' : c.class, 'data-title': c.title}, c.cell ? c.cell(r) : value(c, r) ?? '')))));
     if (shown.length === 0) body.append(h('tr', {}, h('td', {class: 'empty', colspan: columns.length}, words.length ? 'Nothing matches the filter.' : empty)));
     count.textContent = found.length === rows.length ? `${rows.length}` : `${found.length} of ${rows.length}`;

@@ -10,7 +10,7 @@ const few = 500; // rows. CLIENT LIST takes some microseconds for each client
 
 // view shows a table whose rows load() returns, anew every few seconds if they are few.
 function view(main, title, list, load, every, intro) {
-  const result = h('div', {});
+  const result = h('div');
   let rows = [];
   const refresh = () => attempt(result, async () => { list.show(rows = await load()); result.replaceChildren(); });
   main.append(h('h1', {}, title), intro ?? '', result, list.element);
@@ -19,7 +19,7 @@ function view(main, title, list, load, every, intro) {
 }
 
 export const slow = {open(main) {
-  const limit = h('p', {class: 'soft'}, '\u00a0');
+  const limit = h('p', 'soft', '\u00a0');
   const forget = h('button', {disabled: session.readOnly, onclick: () => command('SLOWLOG', 'RESET').then(v.refresh, e => toast(e.message, {bad: true}))}, 'Clear the log');
   const list = table({search: 'Filter slow commands', sort: '-at', empty: 'No command was slow.', more: forget, columns: [
     {name: 'at', title: 'When', number: true, cell: e => clock(e.at * 1000, true)},
@@ -64,8 +64,8 @@ export const clients = {open(main) {
 
 export const users = {open(main) {
   const list = table({search: 'Filter users', sort: 'name', columns: [
-    {name: 'name', title: 'User', cell: u => [show(u.name), u.name === session.user && [' ', h('span', {class: 'tag'}, 'you')]]},
-    {name: 'state', title: 'Login', cell: u => h('span', {class: u.state === 'no password' ? 'tag bad' : ''}, u.state)},
+    {name: 'name', title: 'User', cell: u => [show(u.name), u.name === session.user && [' ', h('span', 'tag', 'you')]]},
+    {name: 'state', title: 'Login', cell: u => h('span', u.state === 'no password' ? 'tag bad' : '', u.state)},
     {name: 'commands', title: 'Commands', class: 'value'},
     {name: 'keys', title: 'Keys', class: 'value'},
     {name: 'channels', title: 'Channels', class: 'value'},
@@ -93,6 +93,6 @@ export const users = {open(main) {
         commands: u.commands + also, keys: show(u.keys) || 'none', channels: show(u.channels) || 'none'};
     });
   }, 10000);
-  main.append(h('h2', {class: 'next'}, 'Recent ACL denials'), denied.element);
+  main.append(h('h2', 'next', 'Recent ACL denials'), denied.element);
   return v.close;
 }};

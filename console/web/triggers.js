@@ -75,7 +75,7 @@ function letters(action, name) {
 
 /** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
 export function open(main, [name, after = '0']) {
-  const result = h('div', {}), pages = h('p', {class: 'path'});
+  const result = h('div'), pages = h('p', 'path');
   let now = 0;
   /** @type {Action} */
   const action = (title, ...args) => session.readOnly ? '' : h('button', {onclick: () => attempt(result, async () => {

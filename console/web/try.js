@@ -26,7 +26,7 @@ function inputs(fields) {
 export function tryIt(name, source) {
   const any = (/** @type {string} */ label) => inputs([{label, many: true, optional: true}]);
   const prefix = inputs([{label: 'Prefix', hint: 'of the application, if it has one'}]);
-  const form = h('div', {}), purpose = h('p', {class: 'soft'}), returns = h('p', {class: 'soft'}), result = h('div', {'aria-live': 'polite'});
+  const form = h('div'), purpose = h('p', 'soft'), returns = h('p', 'soft'), result = h('div', {'aria-live': 'polite'});
   let keys = any('Keys'), args = any('Arguments'), isCommand = false, templates = false, declared = [''], shown = '';
   const draw = () => form.replaceChildren(...templates ? prefix.labels : [], ...isCommand ? [] : keys.labels, ...args.labels);
 
@@ -37,7 +37,7 @@ export function tryIt(name, source) {
     return [all.length, ...all, ...Args];
   }
   const answer = (/** @type {unknown} */ r) => r instanceof Reply && declared.includes(r.message.split(' ')[0])
-    ? h('p', {}, h('code', {}, show(r.message)), h('span', {class: 'tag'}, 'declared error')) : reply(r);
+    ? h('p', {}, h('code', {}, show(r.message)), h('span', 'tag', 'declared error')) : reply(r);
 
   const real = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
     const [r] = await run([isCommand ? [name, ...args.values()] : [isScript(name) ? 'EVALSHA' : 'FCALL', name, ...await call()]]);
@@ -49,12 +49,12 @@ export function tryIt(name, source) {
     const r = map(await command('SCRIPT', 'EXPLAIN', isScript(name) ? source() : `#!lua function=${name}\n`, ...await call()));
     const writes = r.effects.map((/** @type {string[]} */ e) => h('li', {}, h('code', {}, e.map(show).join(' '))));
     result.replaceChildren(h('h3', {}, 'Dry-run reply'), answer(r.result), h('h3', {}, 'Dry-run writes'),
-      r.rolled_back ? h('p', {class: 'empty'}, 'Nothing: the error rolls back all writes.') :
-      writes.length ? h('ol', {class: 'commands'}, writes) : h('p', {class: 'empty'}, 'Nothing.'));
+      r.rolled_back ? h('p', 'empty', 'Nothing: the error rolls back all writes.') :
+      writes.length ? h('ol', 'commands', writes) : h('p', 'empty', 'Nothing.'));
   })}, 'Dry run');
   draw();
   return {
-    element: h('section', {class: 'try'}, h('h2', {}, 'Try it'), purpose, form, returns, h('p', {}, dry, ' ', real), result),
+    element: h('section', 'try', h('h2', {}, 'Try it'), purpose, form, returns, h('p', {}, dry, ' ', real), result),
     // A library's command has its keys among the arguments, and no dry run.
     asCommand() {
       if (isCommand) return;

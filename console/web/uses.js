@@ -1,4 +1,4 @@
-// The five uses: what the pattern library keeps, found by the names of its keys, whoever wrote them.
+// The pattern library's data, found by key names.
 
 import {run, Reply} from './api.js';
 import {h, attempt, show, poll, thead} from './dom.js';
@@ -9,15 +9,15 @@ import {queues} from './queues.js';
 const most = 200;     // keys of each use that are read
 const budget = 2e6;   // keys scanned before the user is asked to continue
 
-// name returns what a key is about: the part in braces, and what else stands there.
+// name strips a key's affixes and braces.
 const name = key => key.replace(/(^|:)(r?lock|rl|lb|sess|cache|q):/, '$1').replace(/[{}]/g, '').replace(/:(idx|stats|body)$/, '');
 const left = ms => ms < 0 ? 'no expiry' : seconds(Math.ceil(ms / 1000));
 const keyCell = (k, db) => h('td', {}, h('a', {class: 'key', href: link('keys', db, k.key)}, show(name(k.key))));
-const value = (text, kind) => h('td', {class: kind}, text);
+const value = (text, kind) => h('td', kind, text);
 const gauge = (share, text) => {
-  const bar = h('i', {class: share > .8 ? 'bar full' : 'bar'});
+  const bar = h('i', share > .8 ? 'bar full' : 'bar');
   bar.style.width = 100 * Math.min(1, share) + '%';
-  return h('td', {class: 'number share'}, text, bar);
+  return h('td', 'number share', text, bar);
 };
 
 // A use has a pattern for its keys and a way to ask for each key's facts. order puts what is worth a look first.
@@ -52,7 +52,7 @@ function rule(key) {
 }
 
 export function open(main, [db = '0']) {
-  const result = h('div', {}), state = h('span', {class: 'count', role: 'status'}), boxes = {};
+  const result = h('div'), state = h('span', {class: 'count', role: 'status'}), boxes = {};
   const on = h('button', {onclick: () => attempt(result, search)}, 'Scan more');
   const field = h('input', {value: where().parameters.rule ?? '', placeholder: 'such as api gcra 15 30 60000', 'aria-label': 'Rate-limit rule', spellcheck: 'false',
     onchange: () => { setParameter('rule', field.value.trim()); attempt(result, read); }});
@@ -60,10 +60,10 @@ export function open(main, [db = '0']) {
   const jobs = queues(Number(db), name), bodies = new Set();
   let cursor = '0', seen = 0, complete = false, closed = false;
 
-  main.append(h('h1', {}, 'Patterns'), h('p', {class: 'tools'}, state, on), result, jobs.element, h('div', {class: 'cards'}, uses.map(u => {
-    boxes[u.id] = h('tbody', {});
+  main.append(h('h1', {}, 'Patterns'), h('p', 'tools', state, on), result, jobs.element, h('div', {class: 'cards', hidden: true}, uses.map(u => {
+    boxes[u.id] = h('tbody');
     return h('section', {id: u.id}, h('h2', {}, u.title), u.id === 'limits' && h('label', {}, 'Name, algorithm and parameters, as for rl_peek', field),
-      h('div', {class: 'scroll'}, h('table', {}, thead(u.heads, (i, t) => i === 2 || t === 'Remaining' || t === 'Hits'), boxes[u.id])));
+      h('div', 'scroll', h('table', {}, thead(u.heads, (i, t) => i === 2 || t === 'Remaining' || t === 'Hits'), boxes[u.id])));
   })));
 
   // Sorted sets are listed separately, so that other keys with such names cannot crowd them out.
@@ -91,9 +91,9 @@ export function open(main, [db = '0']) {
     await read();
   }
 
-  // read asks for the facts of the keys that were found: first the type, then what fits it.
+  // read fetches each key's type, then its facts.
   async function read() {
-    const none = complete ? 'None.' : 'None found so far.';
+    const none = complete ? 'None.' : 'None found so far.', ready = complete || seen > 5e4;
     await jobs.load([...bodies]);
     for (const u of uses) {
       const keys = [...found[u.id]].map(key => ({key}));
@@ -108,6 +108,7 @@ export function open(main, [db = '0']) {
       boxes[u.id].replaceChildren(...rows.slice(0, 50).map(k => u.row(k, db)));
       if (!rows.length) boxes[u.id].append(h('tr', {}, h('td', {class: 'empty', colspan: 3}, refused ? refused.facts.message : none)));
     }
+    if (ready) main.lastChild.hidden = false; // the cards would jump while they fill
   }
 
   attempt(result, search);

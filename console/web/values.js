@@ -1,5 +1,5 @@
 // Values of each type as people think of them. A page of a big one is so short that the server copies little.
-// @ts-nocheck: not annotated, but imported by files that are.
+// @ts-nocheck: untyped, but typed files import it.
 
 import {run, one, Reply} from './api.js';
 import {h, attempt, show, note, thead} from './dom.js';
@@ -16,7 +16,7 @@ const page = (size, length) => Math.max(1, Math.min(100, Math.floor(pageBytes * 
 // pages shows rows of a long value with buttons for the next and the previous ones. read(position) returns {rows, next}; a
 // position may be an index or a cursor. With start, the position of the very first row, the value can be searched.
 export function pages({box, title, heads, start = null, first = start, read, more}) {
-  const body = h('tbody', {}), result = h('div', {}), before = [];
+  const body = h('tbody'), result = h('div'), before = [];
   let here = first, next = null, latest = 0;
   const search = searchable(read, () => { before.length = 0; go(start); });
   const back = h('button', {onclick: () => go(before.pop())}, '← Back'), on = h('button', {onclick: () => { before.push(here); go(next); }}, 'More →');
@@ -33,21 +33,21 @@ export function pages({box, title, heads, start = null, first = start, read, mor
       buttons.hidden = !before.length && next == null;
     });
   }
-  const buttons = h('p', {class: 'pages'}, back, ' ', on);
-  box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, title), more, start != null && search.field), result, h('div', {class: 'scroll'}, h('table', {class: 'value'},
+  const buttons = h('p', 'pages', back, ' ', on);
+  box.replaceChildren(h('div', 'tools', h('h2', {}, title), more, start != null && search.field), result, h('div', 'scroll', h('table', 'value',
     thead(heads.map(([text]) => text), i => heads[i][1]), body)), buttons);
   return go(first);
 }
 
 // editable shows a text that can be changed where it stands.
 export function editable(text, writable, save) {
-  const cell = h('td', {class: 'value'}, h('span', {class: 'text'}, pretty(text)));
+  const cell = h('td', 'value', h('span', 'text', pretty(text)));
   if (!writable || !isText(text) || text.length > longest) return cell;
   const edit = () => {
     const field = h('textarea', {rows: Math.min(12, text.split('\n').length + 1), value: text, 'aria-label': 'New value'});
-    const result = h('div', {});
+    const result = h('div');
     cell.replaceChildren(field, h('p', {}, h('button', {class: 'main', onclick: () => attempt(result, () => save(field.value))}, 'Save'), ' ',
-      h('button', {onclick: () => cell.replaceChildren(h('span', {class: 'text'}, pretty(text)), button)}, 'Cancel')), result);
+      h('button', {onclick: () => cell.replaceChildren(h('span', 'text', pretty(text)), button)}, 'Cancel')), result);
     field.focus();
   };
   const button = h('button', {class: 'plain edit', onclick: edit}, 'Edit');
@@ -73,7 +73,7 @@ function pretty(text) {
 function unpacked(text) {
   const decoded = text.length < longest && decodeMessagePack(text);
   if (!decoded) return show(text);
-  const forms = [indent(decoded), show(text)], view = h('span', {class: 'packed'}, forms[0]);
+  const forms = [indent(decoded), show(text)], view = h('span', 'packed', forms[0]);
   return h('span', {}, view, h('button', {class: 'plain edit', title: 'Switch between decoded and raw',
     onclick: () => { view.textContent = forms.reverse()[0]; }}, 'MessagePack'));
 }
@@ -95,10 +95,10 @@ export function indent(json) {
 }
 
 // cell shows a text that cannot be changed.
-const cell = (text, kind) => h('td', {class: kind}, unpacked(text));
+const cell = (text, kind) => h('td', kind, unpacked(text));
 
 // act is a button at the end of a row.
-const act = (title, result, f) => h('td', {class: 'number'}, h('button', {class: 'plain danger', onclick: () => attempt(result, f)}, title));
+const act = (title, result, f) => h('td', 'number', h('button', {class: 'plain danger', onclick: () => attempt(result, f)}, title));
 
 export const values = {
   async string({db, key, box, change, writable}) {
@@ -116,7 +116,7 @@ export const values = {
 
   // A hash with the bookkeeping fields of a session shows these in words.
   async hash({db, key, size, box, change, writable}) {
-    const length = await one(['HLEN', key], db), result = h('div', {});
+    const length = await one(['HLEN', key], db), result = h('div');
     await pages({box, start: '0', title: `${number(length)} fields`, heads: [['Field'], ['Value'], ['']], more: result, read: async cursor => {
       const [next, list] = await one(['HSCAN', key, cursor, 'COUNT', page(size, length)], db), rows = [];
       const isSession = ['_c', '_a', '_i', '_v'].every(f => list.includes(f));
@@ -124,7 +124,7 @@ export const values = {
         const [field, value] = [list[i], list[i + 1]];
         if (isSession && book[field]) {
           const [title, write] = book[field];
-          rows.push([' ' + field, h('tr', {}, h('td', {class: 'soft', title: field}, title), h('td', {}, write(value)), h('td', {}))]);
+          rows.push([' ' + field, h('tr', {}, h('td', {class: 'soft', title: field}, title), h('td', {}, write(value)), h('td'))]);
           continue;
         }
         rows.push([field, h('tr', {}, cell(field, 'key'), editable(value, writable, v => change(`${show(field)} is changed.`, ['HSET', key, field, v], ['HSET', key, field, value],
@@ -139,14 +139,14 @@ export const values = {
     const length = await one(['LLEN', key], db), count = page(size, length);
     await pages({box, start: 0, title: `${number(length)} elements`, heads: [['Index', true], ['Value']], read: async from => {
       const list = await one(['LRANGE', key, from, from + count - 1], db);
-      return {next: from + count < length ? from + count : null, rows: list.map((v, i) => h('tr', {}, h('td', {class: 'number'}, from + i),
+      return {next: from + count < length ? from + count : null, rows: list.map((v, i) => h('tr', {}, h('td', 'number', from + i),
         editable(v, writable, next => change(`Element ${from + i} is changed.`, ['LSET', key, from + i, next], ['LSET', key, from + i, v],
           {read: ['LINDEX', key, from + i], before: v, after: next}))))};
     }});
   },
 
   async set({db, key, size, box, change, writable}) {
-    const length = await one(['SCARD', key], db), result = h('div', {});
+    const length = await one(['SCARD', key], db), result = h('div');
     await pages({box, start: '0', title: `${number(length)} members`, heads: [['Member'], ['']], more: result, read: async cursor => {
       const [next, list] = await one(['SSCAN', key, cursor, 'COUNT', page(size, length)], db);
       return {next: next === '0' ? null : next, rows: list.sort().map(m => h('tr', {}, cell(m, 'key'),
@@ -155,7 +155,7 @@ export const values = {
   },
 
   async zset({db, key, size, box, change, writable}) {
-    const length = await one(['ZCARD', key], db), count = page(size, length), result = h('div', {});
+    const length = await one(['ZCARD', key], db), count = page(size, length), result = h('div');
     const find = h('input', {type: 'search', placeholder: 'Find a member  /', 'aria-label': 'Find a member', onchange: () => attempt(result, async () => {
       const rank = find.value === '' ? 0 : await one(['ZREVRANK', key, find.value], db);
       if (rank == null) throw new Error('No such member.');
@@ -166,7 +166,7 @@ export const values = {
         const list = await one(['ZRANGE', key, from, from + count - 1, 'REV', 'WITHSCORES'], db), rows = [];
         for (let i = 0; i < list.length; i += 2) {
           const [member, score] = [list[i], list[i + 1]];
-          rows.push(h('tr', {class: member === find.value && 'found'}, h('td', {class: 'number'}, from + i / 2 + 1), cell(member, 'key'), h('td', {class: 'number'}, asTime(score) ?? score),
+          rows.push(h('tr', member === find.value && 'found', h('td', 'number', from + i / 2 + 1), cell(member, 'key'), h('td', 'number', asTime(score) ?? score),
             writable && act('Delete', result, () => change(`${show(member)} is deleted.`, ['ZREM', key, member], ['ZADD', key, score, member]))));
         }
         return {rows, next: from + count < length ? from + count : null};
@@ -175,15 +175,15 @@ export const values = {
   },
 
   async stream({db, key, size, box, change, writable}) {
-    const [length, groups] = await run([['XLEN', key], ['XINFO', 'GROUPS', key]], db), count = page(size, length), result = h('div', {});
+    const [length, groups] = await run([['XLEN', key], ['XINFO', 'GROUPS', key]], db), count = page(size, length), result = h('div');
     const readers = Array.isArray(groups) ? groups.map(g => Object.fromEntries(Array.from({length: g.length / 2}, (_, i) => [g[2 * i], g[2 * i + 1]]))) : [];
     await pages({box, start: '+', title: `${number(length)} entries, the newest first`, heads: [['Time'], ['Entry'], ['']],
-      more: [readers.map(g => h('span', {class: 'tag'}, `${show(g.name)}: ${number(g.pending)} pending` + (g.lag ? `, ${number(g.lag)} undelivered` : ''))), result],
+      more: [readers.map(g => h('span', 'tag', `${show(g.name)}: ${number(g.pending)} pending` + (g.lag ? `, ${number(g.lag)} undelivered` : ''))), result],
       read: async from => {
         const list = await one(['XREVRANGE', key, from, '-', 'COUNT', count], db);
         return {next: list.length === count ? '(' + list.at(-1)[0] : null, rows: list.map(([id, fields]) => h('tr', {},
-          h('td', {title: id}, clock(Number(id.split('-')[0]), true), h('small', {class: 'id'}, ' ' + id)),
-          h('td', {class: 'value'}, fields.map((f, i) => i % 2 ? [unpacked(f), ' '] : h('span', {class: 'soft'}, show(f) + ' '))),
+          h('td', {title: id}, clock(Number(id.split('-')[0]), true), h('small', 'id', ' ' + id)),
+          h('td', 'value', fields.map((f, i) => i % 2 ? [unpacked(f), ' '] : h('span', 'soft', show(f) + ' '))),
           writable && act('Delete', result, () => change(`Entry ${id} is deleted.`, ['XDEL', key, id]))))};
       }});
   },

@@ -15,6 +15,10 @@ image:
 # An existing Secret with the keys "cluster" (the cluster secret) and "password" (for clients), and during a rotation also
 # "cluster-alternate". Default: the name of the objects.
 secretName: ""
+# What clients see (docs/start/connect.md): standalone, sentinel or cluster. Choose one for a new installation; shards need cluster.
+clientMode: "" # default: evald's, which is auto
+# Pods: 3, 5 or 7. After a change, add or remove the nodes as the manual says. Never use kubectl scale.
+replicas: 3
 # Shards in each pod, on ports from 6379 up; 0 for an unsharded cluster. Once set, it cannot return to 0.
 shards: 0
 # For each shard, in mb or gb. The pod's memory limit must cover all shards, each with a fifth more (at least 70 MB) and 32 MB for Raft.

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -78,8 +77,8 @@ func (w *watcher) poll() {
 	if err == nil {
 		next, err = Load(current.source.settings, current.source.node)
 	}
-	if err == nil && isValid(current.Server) && !isValid(next.Server) {
-		err = fmt.Errorf("the new certificate is valid only from %v to %v", next.Server.NotBefore, next.Server.NotAfter)
+	if err == nil {
+		err = next.CanReplace(current)
 	}
 	switch {
 	case scan(current.source.settings).digest != files.digest: // they have changed again during the load
@@ -92,11 +91,6 @@ func (w *watcher) poll() {
 		w.log.Info("Loaded the changed TLS certificates", "subject", next.Server.Subject.String(),
 			"end", next.Server.NotAfter.Format(time.DateTime))
 	}
-}
-
-func isValid(c *x509.Certificate) bool {
-	now := time.Now()
-	return !now.Before(c.NotBefore) && !now.After(c.NotAfter)
 }
 
 // contents describes the files of some Settings at one time.

@@ -188,3 +188,43 @@ func TestWatchKeepsValidCertificate(t *testing.T) {
 	w.write("tls.key", w.read(key))
 	w.expect("first", 0, 1)
 }
+
+func TestWatchChecksValidityOfEveryFile(t *testing.T) {
+	tomorrow := func(c *x509.Certificate) { c.NotBefore = time.Now().Add(24 * time.Hour) }
+	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	other := func(w *watched, change func(*x509.Certificate)) []byte {
+		cert, _ := w.authority.Issue("other", change)
+		return w.read(cert)
+	}
+	extend := func(w *watched, name string, change func(*x509.Certificate)) {
+		w.write(name, slices.Concat(w.read(w.path(name)), other(w, change)))
+	}
+	for name, c := range map[string]struct {
+		change  func(w *watched)
+		reloads int
+	}{
+		"future client":        {func(w *watched) { w.authority.Issue("dialer", tomorrow) }, 0},
+		"expired client":       {func(w *watched) { w.authority.Issue("dialer", expired) }, 0},
+		"future intermediate":  {func(w *watched) { extend(w, "tls.crt", tomorrow) }, 0},
+		"only a future CA":     {func(w *watched) { w.write("ca.crt", other(w, tomorrow)) }, 0},
+		"one more future CA":   {func(w *watched) { extend(w, "ca.crt", tomorrow) }, 1},
+		"expired cross-signer": {func(w *watched) { extend(w, "tls.crt", expired) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWatched(t)
+			cert, key := w.authority.Issue("dialer", nil)
+			w.set(func(s *Settings) { s.ClientCertFile, s.ClientKeyFile = cert, key })
+			c.change(w)
+			w.expect("first", c.reloads, 1-c.reloads)
+		})
+	}
+}
+
+func TestWatchReplacesInvalidCertificate(t *testing.T) {
+	w := newWatched(t)
+	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	cert, key := w.authority.Issue("dialer", expired)
+	w.set(func(s *Settings) { s.ClientCertFile, s.ClientKeyFile = cert, key })
+	w.swap("next")
+	w.expect("next", 1, 0)
+}

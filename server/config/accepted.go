@@ -15,7 +15,7 @@ func accepted() []Parameter {
 			replication()),
 		noEffect("Use --cluster to run a cluster node, see docs/operate/cluster.md.", clusterMode()),
 		noEffect("Specific to Redis's process management and logging.", process()),
-		noEffect("A single event loop runs all commands and accepts connections.", threads()),
+		noEffect("I/O threads always read and write, and the event loop chooses the sizes of its batches.", threads()),
 		noEffect("Background tasks are scheduled on demand.", housekeeping()),
 		noEffect("Shutdown always persists acknowledged writes.", shutdown()),
 		noEffect("There is no equivalent feature.", others()),
@@ -150,7 +150,6 @@ func threads() []Parameter {
 	return []Parameter{
 		{Name: "events-per-io-thread", Default: "2", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "prefetch-batch-max-size", Default: "16", Value: Int{To: new(int), Max: 128}},
-		{Name: "io-threads", Default: "1", Value: Int{To: new(int), Min: 1, Max: 256}, Mode: Immutable},
 		{Name: "io-threads-do-reads", Default: "no", Value: Bool{new(bool)}, Mode: Immutable},
 		{Name: "max-new-connections-per-cycle", Default: "10", Value: Int{To: new(int), Min: 1, Max: 1000}},
 		{Name: "tcp-backlog", Default: "511", Value: Int{To: new(int), Max: maxInt32}, Mode: Immutable,

@@ -16,8 +16,12 @@ func cluster(v *Values) []Parameter {
 		{Name: "cluster-reads", Default: "lease", Value: Enum{&v.ClusterReads, []string{"lease", "quorum"}},
 			Summary: "How reads are kept linearizable: by a leader lease, or by a quorum check per batch. quorum also covers " +
 				"follower reads."},
+		{Name: "cluster-client-mode", Default: "auto", Value: Enum{&v.ClusterClientMode, []string{"auto", "standalone", "sentinel", "cluster"}},
+			Summary: "What clients of a Raft group see: one server at every address, a primary with replicas and Sentinels, or a Redis " +
+				"Cluster. auto serves all three kinds of client, but misleads some drivers."},
 		{Name: "cluster-redirect", Default: "auto", Value: Enum{&v.ClusterRedirect, []string{"auto", "always", "never"}},
-			Summary: "Which clients a follower redirects with MOVED: cluster-aware ones, all or none. Others are proxied to the leader."},
+			Summary: "Which clients a follower redirects with MOVED: cluster-aware ones, all or none. Others are proxied to the leader. " +
+				"It applies while cluster-client-mode is auto."},
 		{Name: "cluster-election-timeout", Default: "500", Value: Int{To: &v.ElectionTimeout, Min: 500, Max: 60_000},
 			Summary: "Milliseconds without the leader after which a follower may start an election. Four round trips are added."},
 		{Name: "cluster-snapshot-rate", Default: "67108864", Value: Int{To: &v.SnapshotRate, Unit: Bytes},

@@ -28,6 +28,8 @@ func network(v *Values) []Parameter {
 		{Name: "redis-version", Default: "8.8", Value: Enum{&v.RedisVersion, []string{"8.8", "7.4"}}, Mode: Immutable,
 			Summary: "The version that INFO, HELLO and scripts see: 8.8 or 7.4. All commands work with both, " +
 				"but with 7.4 XINFO STREAM omits its fields for idempotent producers. An extension."},
+		{Name: "io-threads", Default: "1", Value: Int{To: &v.IOThreads, Min: 1, Max: 256}, Mode: Immutable,
+			Summary: "The number of threads that serve sockets and TLS, plus one for the event loop. With 1 the loop serves them itself."},
 		{Name: "io-uring", Default: "yes", Value: Bool{&v.IOUring}, Mode: Immutable,
 			Summary: "Batches socket reads and writes with io_uring, if the kernel allows it. An extension."},
 		{Name: "proto-max-bulk-len", Default: "512mb", Value: Int{To: &v.ProtoMaxBulkLen, Min: 1 << 20, Unit: Bytes},

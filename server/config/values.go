@@ -18,12 +18,13 @@ type Values struct {
 	ProtectedMode, IOUring                  bool
 	ProtoMaxBulkLen, ClientQueryBufferLimit int
 	OutputLimits                            OutputLimits
-	TrackingMaxKeys                         int
+	TrackingMaxKeys, IOThreads              int
 	MinReplicas, MinReplicasLag             int
 	Replication                             Replication
 
 	// cluster
 	ClusterSecret, ClusterReads, ClusterRedirect string
+	ClusterClientMode                            string
 	ClusterSecretAlternate                       string
 	ClusterAnnounceIP                            string
 	ReplicaMaxLag                                int // ms

@@ -4,6 +4,9 @@ package resp
 // its capacity. It also returns the number of commands that it read. It consumes nothing, and stops at anything unusual.
 // The slices are valid as long as those of Next.
 func (r *Reader) PeekKeys(dst [][]byte) (keys [][]byte, commands int) {
+	if len(r.index) > 0 {
+		return r.peekIndexed(dst)
+	}
 	const maxArgs = 32
 	buf, pos := r.buf, r.pos
 	for r.left == 0 && max(len(dst), commands) < cap(dst) && pos < len(buf) && buf[pos] == '*' {

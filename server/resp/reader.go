@@ -45,12 +45,9 @@ type Reader struct {
 	left int    // arguments of the current command that are still to come
 	bulk int    // 1 + length of the argument that is arriving; 0: its length line is still to come
 
-	spans []span
+	index []byte // of the commands from pos on, while buf is lent: see index.go
 	args  [][]byte
 }
-
-// span is the place of one argument, relative to the beginning of the command.
-type span struct{ from, to int }
 
 // Pending returns how many received bytes belong to no finished command.
 func (r *Reader) Pending() int { return len(r.buf) - r.base }
@@ -82,6 +79,7 @@ func (r *Reader) Feed(b []byte) {
 
 // Keep ends the loan of Feed. It copies unfinished bytes into the reader's own buffer.
 func (r *Reader) Keep() {
+	r.index = nil
 	n := r.Pending()
 	if n == 0 {
 		r.buf, r.base, r.pos = nil, 0, 0
@@ -138,19 +136,24 @@ func (r *Reader) Buffered() (used, free int) { return len(r.buf), max(0, cap(r.o
 // End leaves the memory to other readers. The connection has gone.
 func (r *Reader) End() {
 	r.Spare.put(r.own)
-	r.buf, r.own = nil, nil
+	r.buf, r.own, r.index = nil, nil, nil
 }
 
 // Release gives the memory of an idle reader back.
 func (r *Reader) Release() {
 	if r.Pending() == 0 {
-		r.buf, r.own, r.base, r.pos, r.args, r.spans = nil, nil, 0, 0, nil, nil
+		r.buf, r.own, r.base, r.pos, r.args = nil, nil, 0, 0, nil
 	}
 }
 
 // Next returns the next command, or nil if it has not fully arrived. The arguments lie in the buffer. They are
 // valid until the next call of any method. An error is a ProtocolError. The connection must then be closed.
 func (r *Reader) Next() ([][]byte, error) {
+	if len(r.index) > 0 {
+		if args := r.nextIndexed(); args != nil {
+			return args, nil
+		}
+	}
 	for {
 		if r.left == 0 {
 			r.base = r.pos
@@ -181,7 +184,7 @@ func (r *Reader) Next() ([][]byte, error) {
 			if args := r.arrived(n); args != nil {
 				return args, nil
 			}
-			r.left, r.spans = n, r.spans[:0]
+			r.left = n
 		}
 		return r.multibulk()
 	}
@@ -246,20 +249,23 @@ func (r *Reader) multibulk() ([][]byte, error) {
 		if end+2 > len(buf) {
 			return nil, nil
 		}
-		r.spans = append(r.spans, span{r.pos - r.base, end - r.base})
 		r.pos, r.bulk = end+2, 0 // the two bytes after the argument are not looked at, as in Redis
 		r.left--
 	}
-	args := r.argSlice(len(r.spans))
-	cmd := buf[r.base:]
-	for i, s := range r.spans {
-		args[i] = cmd[s.from:s.to:s.to]
-	}
-	if cap(r.spans) > keepArgs {
-		r.spans = nil
+	return r.cut(), nil
+}
+
+// cut returns the arguments of the current command, which is complete and valid. Parsing its lengths again costs less than to remember
+// them: for empty arguments that would take three times the memory of the input.
+func (r *Reader) cut() [][]byte {
+	n, at, _ := r.number(r.base + 1)
+	args := r.argSlice(n)
+	for i := range args {
+		size, from, _ := r.number(at + 1)
+		args[i], at = r.buf[from:from+size:from+size], from+size+2
 	}
 	r.base = r.pos
-	return args, nil
+	return args
 }
 
 func (r *Reader) argSlice(n int) [][]byte {

@@ -19,6 +19,9 @@
   {{- fail "serviceAccount.annotations needs serviceAccount.create" -}}
 {{- end -}}
 {{- if hasKey (.Values.podLabels | default dict) "app" -}}{{- fail "podLabels must not set app: it selects the pods" -}}{{- end -}}
+{{- if and .Values.shards (has (.Values.clientMode | default "") (list "standalone" "sentinel")) -}}
+  {{- fail "shards need clientMode cluster or auto" -}}
+{{- end -}}
 {{- include "evald.checkMemory" . -}}
 {{- include "evald.checkEnv" . -}}
 {{- include "evald.checkHTTP" . -}}

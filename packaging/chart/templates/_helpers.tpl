@@ -52,6 +52,9 @@ missing, and is read as in (.Values.tls).enabled.
 - {name: EVALD_CLUSTER_SECRET_ALTERNATE, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster-alternate, optional: true}}}
 - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
 - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
+{{- with .Values.clientMode }}
+- {name: EVALD_CLUSTER_CLIENT_MODE, value: {{ quote . }}}
+{{- end }}
 {{- with .Values.shards }}
 - {name: EVALD_SHARDS, value: {{ quote . }}}
 {{- end }}

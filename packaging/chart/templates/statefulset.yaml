@@ -4,7 +4,8 @@
 {{- $plain := include "evald.name" . -}}
 {{- $name := quote $plain -}}
 {{- $nodes := list -}}
-{{- range until 3 -}}
+{{- $replicas := .Values.replicas | default 3 | int -}}
+{{- range until $replicas -}}
   {{- $nodes = append $nodes (printf "%s-%d.%s.$(NS).svc:6379" $plain . $plain) -}}
 {{- end -}}
 {{- $args := concat (list "serve" "--dir" "/data" "--cluster" (join "," $nodes)) (.Values.extraArgs | default list) -}}
@@ -20,7 +21,7 @@ kind: StatefulSet
 metadata: {name: {{ $name }}}
 spec:
   serviceName: {{ $name }}
-  replicas: 3
+  replicas: {{ $replicas }}
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: {{ $name }}}}
   template:

@@ -54,6 +54,7 @@ const (
 	tickSeconds     = 0.1
 	defaultHeadroom = 48 << 20
 	clusterHeadroom = 512 << 20 // at most
+	programBytes    = 40 << 20  // of the executable that can be resident
 	minHeadroom     = 8 << 20
 	leastHeadroom   = 4 << 20 // without maxmemory
 	garbageTicks    = 6       // a steady load causes a collection at most once in so many ticks, until the headroom reaches its bound
@@ -224,7 +225,8 @@ func (g *Tuner) measure(live, maxMemory uint64) {
 		return
 	}
 	least := max(maxMemory/64, minHeadroom)
-	bound := maxMemory + max(maxMemory/100*16, 5*minHeadroom) // of the heap: the process should stay below 1.2 times maxmemory
+	// The heap's bound keeps the process below 1.2 times maxmemory. Go's own tables take up to 4%.
+	bound := maxMemory + max(maxMemory/100*16, 5*minHeadroom+programBytes) - programBytes
 	most = max(least, min(most, max(2*minHeadroom, maxMemory/16), max(bound, live)-live))
 	cpus := float64(runtime.GOMAXPROCS(0))
 	now := [2]float64{g.samples[1].Value.Float64(), g.samples[2].Value.Float64() - g.samples[3].Value.Float64()}

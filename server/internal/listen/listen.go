@@ -13,8 +13,13 @@ import (
 
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/poll"
 )
+
+// A Poller reports the sockets at which clients wait.
+type Poller interface {
+	Add(fd int) error
+	Remove(fd int)
+}
 
 // Set is all listening sockets of a server.
 type Set struct {
@@ -24,10 +29,10 @@ type Set struct {
 	Kept   *Kept // nil: the sockets end with the server
 	All    []*Socket
 
-	poll    *poll.Poller // nil until Open
-	addr    string       // as given to UseAddr
-	noTCP   bool         // listen on no TCP port without TLS
-	boundTo [2]string    // bind and port of the sockets without and with TLS
+	poll    Poller    // nil until Open
+	addr    string    // as given to UseAddr
+	noTCP   bool      // listen on no TCP port without TLS
+	boundTo [2]string // bind and port of the sockets without and with TLS
 	warning clock.Limiter
 }
 
@@ -65,7 +70,7 @@ func (ls *Set) UseAddr(given string) error {
 
 // Open opens the sockets for clients, or takes over those of the previous server, and registers them with p. unixSocket
 // overrides the parameter.
-func (ls *Set) Open(p *poll.Poller, unixSocket string) error {
+func (ls *Set) Open(p Poller, unixSocket string) error {
 	ls.poll = p
 	if !ls.takeOver() {
 		if err := ls.openAll(unixSocket); err != nil {

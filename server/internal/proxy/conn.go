@@ -28,6 +28,8 @@ var ErrHandBack = errors.New("the node is no longer the leader")
 // A Conn reads and writes records. One goroutine may read while another writes.
 type Conn struct {
 	net.Conn
+	onBarrier func() // Read calls it where the other side has called Barrier; may be nil
+
 	header [headerSize]byte
 	have   int // bytes of header
 	left   int // bytes of the current record
@@ -72,6 +74,9 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 		switch c.have = 0; c.header[0] {
 		case recordData:
 			c.left = int(binary.BigEndian.Uint16(c.header[1:]))
+			if c.left == 0 && c.onBarrier != nil {
+				c.onBarrier()
+			}
 		case recordEnd:
 			c.ended = true
 		case recordHandBack:
@@ -106,8 +111,15 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
+// Abort closes the connection, and discards what the other node has not read.
+func (c *Conn) Abort() { Abort(c.Conn) }
+
 // CloseWrite says that no more data follows.
 func (c *Conn) CloseWrite() error { return c.mark(recordEnd) }
+
+// Barrier says that the relay's node must have applied all committed entries before the client gets what follows. It is an empty data
+// record, which a relay of 0.5.0 skips.
+func (c *Conn) Barrier() error { return c.mark(recordData) }
 
 // HandBack says that the replies have ended. What follows is for the next leader: the client's state, and its commands that have not run.
 func (c *Conn) HandBack() error { return c.mark(recordHandBack) }

@@ -41,6 +41,8 @@ type Leader struct {
 type Set[T any] struct {
 	// Dial connects to the server of a node.
 	Dial func(node uint64) (net.Conn, error)
+	// CatchUp calls done when this node has applied what the leader has committed, or has given that up.
+	CatchUp func(done func(ok bool))
 
 	sockets atomic.Int64
 
@@ -56,12 +58,14 @@ type Relay[T any] struct {
 
 	set            *Set[T]
 	socket, client net.Conn // client is socket, or TLS on it
+	out            output
+	input          atomic.Int64 // bytes that a leader has handed back, until the next one has them
 	ctx            context.Context
 	cancel         context.CancelFunc
 
 	// The mutex of the set guards these.
 	upstream net.Conn // nil: none
-	node     uint64   // at its other end
+	leader   Leader   // at its other end
 }
 
 // A Handover is a client as the loop gives it away.
@@ -75,6 +79,8 @@ type Handover struct {
 // Start relays a client until either side closes.
 func (s *Set[T]) Start(client T, h Handover) *Relay[T] {
 	r := &Relay[T]{Client: client, set: s, socket: h.Socket, client: h.Conn}
+	r.out.socket, r.out.client = h.Socket, h.Conn
+	r.out.begin(h.Output)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,35 +114,80 @@ func (s *Set[T]) All() []*Relay[T] {
 	return all
 }
 
+// Holding returns the relays that hold more than least bytes.
+func (s *Set[T]) Holding(least int) (list []*Relay[T]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r := range s.open {
+		if r.held() > least {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// Held returns how many bytes this node holds for the client: replies that it has not taken, and commands that were handed back.
+func (r *Relay[T]) Held() int {
+	r.set.mu.Lock()
+	defer r.set.mu.Unlock()
+	return r.held()
+}
+
+func (r *Relay[T]) held() int {
+	n := int(r.out.held.Load() + r.input.Load())
+	if c, ok := r.upstream.(interface{ Unread() int }); ok {
+		n += c.Unread()
+	}
+	return n
+}
+
 // SetLeader says where new connections go.
 func (s *Set[T]) SetLeader(l Leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l != s.leader && s.changed != nil {
+	if l == s.leader {
+		return
+	}
+	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
 	}
-	s.leader = l
+	elected := l.succeeds(s.leader)
+	if s.leader = l; !elected {
+		return
+	}
+	for r := range s.open {
+		r.out.hurry(r.upstream != nil && l.succeeds(r.leader))
+	}
 }
 
-// EndStragglers ends, after a while, the relays that are now connected to another node than the leader and still are then.
+// succeeds reports whether l is a leader, and not the same one as former.
+func (l Leader) succeeds(former Leader) bool {
+	return l.Node != 0 && (l.Node != former.Node || l.Term != former.Term)
+}
+
+// EndStragglers ends the relays that are now connected to another node than the leader, once that has sent them nothing for a while.
 func (s *Set[T]) EndStragglers(after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stragglers := map[*Relay[T]]net.Conn{}
 	for r := range s.open {
-		if r.upstream != nil && r.node != s.leader.Node {
-			stragglers[r] = r.upstream
+		if r.upstream != nil && r.leader.Node != s.leader.Node {
+			r.endIfSilent(r.upstream, after)
 		}
 	}
+}
+
+func (r *Relay[T]) endIfSilent(upstream net.Conn, after time.Duration) {
+	s, before := r.set, r.out.progress.Load()
 	time.AfterFunc(after, func() {
-		for r, upstream := range stragglers {
-			s.mu.Lock()
-			stays := r.upstream == upstream && r.node != s.leader.Node
-			s.mu.Unlock()
-			if stays {
-				r.End()
-			}
+		s.mu.Lock()
+		stays := r.upstream == upstream && r.leader.Node != s.leader.Node && r.ctx.Err() == nil
+		s.mu.Unlock()
+		switch {
+		case stays && r.out.progress.Load() == before:
+			r.End()
+		case stays:
+			r.endIfSilent(upstream, after)
 		}
 	})
 }
@@ -154,31 +205,39 @@ func (r *Relay[T]) End() {
 	s.mu.Unlock()
 	r.socket.Close()
 	if upstream != nil {
-		abort(upstream)
+		Abort(upstream)
 	}
 }
 
 func (r *Relay[T]) run(h Handover) {
 	defer r.End()
-	if _, err := r.client.Write(h.Output); err != nil {
-		return
-	}
 	input, greeting := h.Input, h.Greeting
 	for former := (Leader{}); input != nil; {
 		began, stop := time.Now(), r.readAhead(input)
 		upstream, leader := r.connect(former)
 		all, left := stop()
+		r.input.Store(int64(len(all)))
 		if upstream == nil || left && time.Since(began) >= relayDelay {
 			return
 		}
 		if Released(upstream) {
 			r.set.sockets.Add(1)
-			input = r.copy(upstream, upstream, all)
+			input = r.copy(upstream, upstream, nil, all)
 			r.set.sockets.Add(-1)
 		} else {
-			input = r.copy(upstream, &Conn{Conn: upstream}, append(greeting[:len(greeting):len(greeting)], all...))
+			input = r.copy(upstream, &Conn{Conn: upstream, onBarrier: r.catchUp}, greeting, all)
 		}
 		former = leader
+	}
+}
+
+// catchUp waits at a barrier. If the node lags too far, the client still gets its reply: the command has been committed.
+func (r *Relay[T]) catchUp() {
+	done := make(chan struct{})
+	r.set.CatchUp(func(bool) { close(done) })
+	select {
+	case <-done:
+	case <-r.ctx.Done():
 	}
 }
 
@@ -192,15 +251,14 @@ func (r *Relay[T]) connect(former Leader) (net.Conn, Leader) {
 			s.changed = make(chan struct{})
 		}
 		leader, changed := s.leader, s.changed
-		r.upstream = nil
 		s.mu.Unlock()
 		pause := leader.Timeout - time.Since(start)
 		if pause <= 0 {
 			return nil, leader
 		}
-		if leader.Node != 0 && (leader.Node != former.Node || leader.Term != former.Term) {
+		if leader.succeeds(former) {
 			if upstream, err := s.Dial(leader.Node); err == nil {
-				return r.attach(upstream, leader.Node), leader
+				return r.attach(upstream, leader), leader
 			}
 			pause = retry.Next()
 		}
@@ -214,15 +272,36 @@ func (r *Relay[T]) connect(former Leader) (net.Conn, Leader) {
 }
 
 // attach returns upstream, or closes it and returns nil if the relay has ended.
-func (r *Relay[T]) attach(upstream net.Conn, node uint64) net.Conn {
+func (r *Relay[T]) attach(upstream net.Conn, leader Leader) net.Conn {
 	r.set.mu.Lock()
 	defer r.set.mu.Unlock()
 	if r.ctx.Err() != nil {
-		abort(upstream)
+		Abort(upstream)
 		return nil
 	}
-	r.upstream, r.node = upstream, node
+	r.upstream, r.leader = upstream, leader
+	r.out.hurry(r.set.leader.succeeds(leader))
+	if c, ok := upstream.(interface{ OnReset(func()) }); ok {
+		c.OnReset(func() { r.lost(upstream) })
+	}
 	return upstream
+}
+
+// lost ends a relay whose leader has reset the connection, as for an output limit. Its goroutines may both be waiting for the client.
+func (r *Relay[T]) lost(upstream net.Conn) {
+	r.set.mu.Lock()
+	current := r.upstream == upstream
+	r.set.mu.Unlock()
+	if current {
+		r.End()
+	}
+}
+
+// detach forgets the connection to a leader that has returned all of the client's input. That leader may now stop.
+func (r *Relay[T]) detach() {
+	r.set.mu.Lock()
+	defer r.set.mu.Unlock()
+	r.upstream = nil
 }
 
 // readAhead appends what the client sends to input, until stop is called. That is how a relay notices that its client has left while it
@@ -243,23 +322,23 @@ func (r *Relay[T]) readAhead(input []byte) (stop func() (all []byte, left bool))
 
 func (r *Relay[T]) interruptRead() { _ = r.client.SetReadDeadline(time.Unix(1, 0)) } // fails only if it is closed
 
-// copy copies bytes in both directions, beginning with input. leader is upstream, or records on it. If the leader hands the client back,
-// copy returns the input for the next one.
-func (r *Relay[T]) copy(upstream, leader net.Conn, input []byte) (next []byte) {
+// copy copies bytes in both directions, beginning with greeting and input. leader is upstream, or records on it. If the leader hands the
+// client back, copy returns the input for the next one.
+func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next []byte) {
 	replies := make(chan struct{})
-	go func() {
+	go r.out.pump(leader, func(err error) {
 		defer close(replies)
-		if err := copyBytes(r.client, leader); err != ErrHandBack {
-			r.client.Close()
+		if err != ErrHandBack {
+			r.out.close()
 			return
 		}
 		r.interruptRead()
-		if rest, err := io.ReadAll(leader); err == nil {
-			next = rest
-		}
-	}()
+		next = r.takeBack(leader)
+	})
 	toLeader := &timedWriter{Writer: leader}
-	_, err := toLeader.Write(input)
+	first := net.Buffers{greeting, input}
+	_, err := first.WriteTo(toLeader)
+	r.input.Add(-int64(len(input)))
 	if err == nil {
 		err = copyBytes(toLeader, r.client)
 	}
@@ -274,7 +353,7 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, input []byte) (next []byte) {
 		case <-late:
 		}
 	}
-	abort(upstream)
+	Abort(upstream)
 	if !handedBack {
 		r.socket.Close() // the other goroutine may be waiting for the client
 	}
@@ -282,6 +361,23 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, input []byte) (next []byte) {
 		return nil
 	}
 	return next
+}
+
+// takeBack returns the input that a leader hands back, or nil if that is incomplete.
+func (r *Relay[T]) takeBack(leader io.Reader) []byte {
+	var input bytes.Buffer
+	for {
+		n, err := input.ReadFrom(io.LimitReader(leader, 8*relayBuffer))
+		r.input.Add(n)
+		r.out.progress.Add(1)
+		if err != nil {
+			return nil
+		}
+		if n == 0 {
+			r.detach()
+			return input.Bytes()
+		}
+	}
 }
 
 // A timedWriter knows when its last write has ended.
@@ -310,8 +406,8 @@ func Released(nc net.Conn) bool {
 	return ok
 }
 
-// abort closes a connection, and discards what the other node has not read.
-func abort(nc net.Conn) {
+// Abort closes a connection, and discards what the other node has not read.
+func Abort(nc net.Conn) {
 	if c, ok := nc.(interface{ Abort() }); ok {
 		c.Abort()
 	} else {

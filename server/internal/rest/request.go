@@ -3,6 +3,7 @@ package rest
 // From an HTTP request to commands in RESP. A request is parsed completely before any of it runs.
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+	"unsafe"
 )
 
 // An endpoint is what the path asks for.
@@ -49,9 +51,12 @@ func (x *exchange) readHeader() (path, query []string, err error) {
 	if x.client.Token == "" || len(x.client.Token) > maxToken {
 		return nil, nil, &failure{http.StatusUnauthorized, "NOAUTH send the header Authorization: Bearer <user>:<password>"}
 	}
-	if escaped := strings.TrimPrefix(r.URL.EscapedPath(), "/"); escaped != "" {
+	// RawPath is the path as it was sent, unless that equals EscapedPath. EscapedPath alone would turn %2F into a separator if the path
+	// also has a byte that clients may leave unescaped, such as { or UTF-8.
+	// A base URL that ends in a slash doubles the first one.
+	if escaped := strings.TrimLeft(cmp.Or(r.URL.RawPath, r.URL.EscapedPath()), "/"); escaped != "" {
 		for segment := range strings.SplitSeq(escaped, "/") {
-			segment, _ = url.PathUnescape(segment) // EscapedPath is always valid
+			segment, _ = url.PathUnescape(segment) // net/http has refused invalid escapes
 			path = append(path, segment)
 		}
 	}
@@ -109,39 +114,54 @@ func (x *exchange) tooLarge() error {
 	return x.g.overLimit(http.StatusRequestEntityTooLarge, "rest-max-body", x.g.MaxBody)
 }
 
-// readBody reads until the body ends, or until it has more than limit bytes.
-func (x *exchange) readBody(limit int) (more bool, err error) {
+func (x *exchange) outOfMemory() error {
+	return x.g.overLimit(http.StatusTooManyRequests, "rest-max-memory", x.g.Memory.Max)
+}
+
+func (x *exchange) readBody() (err error) {
 	if x.r.ContentLength == 0 {
-		return false, nil
+		return nil
 	}
 	chunk := x.g.chunks.Get().(*[smallBuffer / 2]byte)
 	defer x.g.chunks.Put(chunk)
 	for err == nil {
-		if len(x.body.Bytes) > limit {
-			return true, nil
+		if err := x.unlessGaveWay(func() { _ = x.control.SetReadDeadline(time.Now().Add(stallTimeout)) }); err != nil {
+			return err
 		}
-		_ = x.control.SetReadDeadline(time.Now().Add(stallTimeout)) // fails only if the connection is closed
 		var n int
 		n, err = x.r.Body.Read(chunk[:])
 		if len(x.body.Bytes)+n > x.g.MaxBody {
-			return false, x.tooLarge()
+			return x.tooLarge()
 		}
 		if _, err := x.body.Write(chunk[:n]); err != nil {
-			return false, x.g.overLimit(http.StatusTooManyRequests, "rest-max-memory", x.g.MaxMemory)
+			return x.outOfMemory()
 		}
 	}
-	if !errors.Is(err, io.EOF) {
-		return false, badRequest("the request was not run: its body is incomplete")
+	if !errors.Is(err, io.EOF) && !x.gaveWay() {
+		return badRequest("the request was not run: its body is incomplete")
 	}
-	x.bodyRead = true
-	_ = x.control.SetReadDeadline(time.Time{}) // or net/http would cancel a request that takes longer
-	return false, nil
+	return x.unlessGaveWay(func() {
+		x.bodyRead = true
+		_ = x.control.SetReadDeadline(time.Time{}) // or net/http would cancel a request that takes longer
+	})
+}
+
+// discardBody sends a refusal, and reads the rest of the body. Many clients read only after their upload, and would otherwise get a reset.
+// The connection counts as idle meanwhile.
+func (x *exchange) discardBody() {
+	chunk := make([]byte, 4<<10)
+	for err := x.control.Flush(); err == nil; _, err = x.r.Body.Read(chunk) {
+		_ = x.control.SetReadDeadline(time.Now().Add(headerTimeout))
+	}
 }
 
 // commands is a list of commands in RESP.
 type commands struct {
 	resp []byte
 	ends []int // of each in resp
+
+	measures   bool // arguments are only counted, and not added to resp
+	args, size int  // of those arguments; size in RESP
 }
 
 func appendHeader(b []byte, kind byte, n int) []byte {
@@ -149,6 +169,11 @@ func appendHeader(b []byte, kind byte, n int) []byte {
 }
 
 func appendArg[T string | []byte](l *commands, arg T) {
+	if l.measures {
+		var header [24]byte
+		l.args, l.size = l.args+1, l.size+len(appendHeader(header[:0], '$', len(arg)))+len(arg)+2
+		return
+	}
 	l.resp = append(append(appendHeader(l.resp, '$', len(arg)), arg...), '\r', '\n')
 }
 
@@ -172,28 +197,48 @@ func (l *commands) batch(i, j int) []byte {
 	return append(b, End...)
 }
 
-// parse returns the commands of the request. Those of a transaction are between MULTI and EXEC.
-func (x *exchange) parse(path, query []string) (*commands, error) {
-	list, body := &commands{resp: make([]byte, 0, len(x.body.Bytes)+128)}, x.body.Bytes
-	if path != nil {
-		if path[0] == "" {
-			return nil, errNoName
+// argCost is what the server needs for each argument of a command, besides its bytes.
+const argCost = int(unsafe.Sizeof([]byte{}))
+
+// prepare returns the commands of the request, which replace its body. Those of a large body are measured first, because short arguments
+// take over 15 times the size of their JSON.
+func (x *exchange) prepare(path, query []string) (*commands, error) {
+	size := len(x.body.Bytes) + 128
+	if len(x.body.Bytes) > smallBuffer {
+		measured := &commands{measures: true}
+		if err := x.parse(measured, path, query); err != nil {
+			return nil, err
 		}
+		size = len(measured.resp) + measured.size + len(End)
+		if !x.body.cover(size + measured.args*argCost) {
+			return nil, x.outOfMemory()
+		}
+	}
+	list := &commands{resp: make([]byte, 0, size)}
+	err := x.parse(list, path, query)
+	x.body.Bytes = nil
+	return list, err
+}
+
+// parse adds the commands of the request to list. Those of a transaction are between MULTI and EXEC.
+func (x *exchange) parse(list *commands, path, query []string) error {
+	body := x.body.Bytes
+	if path != nil {
 		if len(body) > 0 {
-			path = append(path, string(body))
+			path = append(path, unsafe.String(&body[0], len(body)))
 		}
 		list.add(append(path, query...)...)
-		return list, nil
+		return nil
 	}
 	if query != nil {
-		return nil, badRequest("a query adds arguments only to a command in the path")
+		return badRequest("a query adds arguments only to a command in the path")
 	}
 	if !utf8.Valid(body) {
-		return nil, errJSON
+		return errJSON
 	}
-	p := parser{rest: body}
+	p := parser{rest: bytes.TrimPrefix(body, []byte("\ufeff"))}
 	if x.endpoint == single {
-		return list, cmp.Or(p.command(list), p.end())
+		return cmp.Or(p.command(list), p.end())
 	}
 	if x.endpoint == transaction {
 		list.add("MULTI")
@@ -207,5 +252,5 @@ func (x *exchange) parse(path, query []string) (*commands, error) {
 	if x.endpoint == transaction {
 		list.add("EXEC")
 	}
-	return list, cmp.Or(err, p.end())
+	return cmp.Or(err, p.end())
 }

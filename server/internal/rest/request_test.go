@@ -16,7 +16,12 @@ func FuzzPipeline(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		x := &exchange{g: &Gateway{Options: Options{MaxCommands: 1 << 30}}, endpoint: pipeline, body: Buffer{Bytes: body}}
-		got, err := x.parse(nil, nil)
+		got, measured := new(commands), &commands{measures: true}
+		err := x.parse(got, nil, nil)
+		again := x.parse(measured, nil, nil)
+		if (again == nil) != (err == nil) || err == nil && len(measured.resp)+measured.size != len(got.resp) {
+			t.Fatalf("%q: measured %+v, error %v; parsed %q, error %v", body, measured, again, got.resp, err)
+		}
 
 		var rows [][]any
 		decoder := json.NewDecoder(bytes.NewReader(body))

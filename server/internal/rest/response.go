@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -14,12 +15,21 @@ import (
 // chunkSize is a multiple of 3, so that chunks of base64 need no padding.
 const chunkSize = 48 << 10
 
-// replyFailure returns an error reply with its status.
-func replyFailure(text string) *failure {
+// Unavailable reports whether an error has the status 503, provided that it is the server's own.
+func Unavailable(text string) bool {
 	switch code, _, _ := strings.Cut(text, " "); code {
-	case "WRONGPASS":
-		return &failure{http.StatusUnauthorized, text}
 	case "LOADING", "CLUSTERDOWN", "TRYAGAIN", "MASTERDOWN", "UNCONFIRMED":
+		return true
+	}
+	return false
+}
+
+// replyFailure returns an error with its status. The error must be the server's own, not one that a script may have worded.
+func replyFailure(text string) *failure {
+	switch {
+	case strings.HasPrefix(text, "WRONGPASS "):
+		return &failure{http.StatusUnauthorized, text}
+	case Unavailable(text):
 		return &failure{http.StatusServiceUnavailable, text}
 	}
 	return &failure{http.StatusBadRequest, text}
@@ -33,7 +43,7 @@ func (x *exchange) begin(status int, contentType string) {
 
 // flush writes x.out. If the client has gone, the rest of the response fails quickly too.
 func (x *exchange) flush() {
-	_ = x.control.SetWriteDeadline(time.Now().Add(stallTimeout))
+	_ = x.unlessGaveWay(func() { _ = x.control.SetWriteDeadline(time.Now().Add(stallTimeout)) })
 	_, _ = x.w.Write(x.out)
 	x.out = x.out[:0]
 }
@@ -49,12 +59,16 @@ func (x *exchange) fail(err error) {
 	case http.StatusTooManyRequests:
 		x.w.Header().Set("Retry-After", "1")
 	}
-	if x.r.ContentLength != 0 && !x.bodyRead { // net/http would first wait for the rest of the body
+	if x.uploading() { // the response must be complete before discardBody. Its text is short
+		_ = x.control.EnableFullDuplex()
+		x.putError([]byte(f.text))
 		x.w.Header().Set("Connection", "close")
-		_ = x.control.SetReadDeadline(time.Now().Add(closeTimeout))
+		x.w.Header().Set("Content-Length", strconv.Itoa(len(x.out)))
+		x.begin(f.status, "application/json")
+	} else {
+		x.begin(f.status, "application/json")
+		x.putError([]byte(f.text))
 	}
-	x.begin(f.status, "application/json")
-	x.putError([]byte(f.text))
 	x.flush()
 }
 
@@ -69,11 +83,13 @@ func (x *exchange) respond() error {
 		first = b[0]
 	}
 	if first == '-' {
-		f := replyFailure(firstLine(b))
-		if !x.resp2 {
-			return f
+		status = http.StatusBadRequest
+		if x.unavailable {
+			status = http.StatusServiceUnavailable
 		}
-		status = f.status
+		if !x.resp2 {
+			return &failure{status, firstLine(b)}
+		}
 	}
 	switch {
 	case x.resp2:

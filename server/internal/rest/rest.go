@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/evald/evald/internal/base/fair"
 )
 
 // Options say where a Gateway listens, and what it accepts.
@@ -27,14 +29,13 @@ type Options struct {
 	Log  *slog.Logger
 	Node Node
 
-	MaxBody     int // bytes of one request
-	MaxCommands int // in a pipeline or transaction
-	MaxRequests int // in flight. As many subscriptions are allowed besides them
-	MaxMemory   int // bytes of all large bodies and replies
-}
+	Barrier Barrier
 
-// ConnectionsPerRequest times MaxRequests is the limit of open connections.
-const ConnectionsPerRequest = 4
+	MaxBody     int     // bytes of one request
+	MaxCommands int     // in a pipeline or transaction
+	MaxRequests int     // in flight. As many subscriptions are allowed besides them
+	Memory      *Budget // for all large bodies, their commands and their replies
+}
 
 const (
 	headerTimeout = 5 * time.Second
@@ -51,20 +52,21 @@ type Gateway struct {
 	listeners []net.Listener
 	chunks    sync.Pool // for reading bodies
 	closing   atomic.Bool
+	traffic   traffic
 
-	requests, subscriptions, memory atomic.Int64 // in use
-	total, refused                  atomic.Int64
-
-	mu   sync.Mutex
-	open int
-	idle map[net.Conn]struct{} // open connections without a request
+	connections               connections
+	tokens                    tokens
+	requests, subscriptions   places
+	total, refused, displaced atomic.Int64
 }
 
 // Listen starts to serve.
 func Listen(o Options) (*Gateway, error) {
-	g := &Gateway{Options: o, idle: map[net.Conn]struct{}{}}
+	g := &Gateway{Options: o}
+	g.connections.limit, g.connections.open = ConnectionsPerRequest*o.MaxRequests, map[net.Conn]*fair.Claim[net.Conn]{}
+	g.tokens.checks = make(chan struct{}, 2*g.connections.limit)
 	g.http = http.Server{Handler: g, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
-		ConnState: g.track, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug)}
+		ConnContext: g.connections.accept, ConnState: g.connections.track, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug)}
 	g.chunks.New = func() any { return new([smallBuffer / 2]byte) }
 	if len(o.Bind) == 0 {
 		return nil, errors.New("rest-bind names no address")
@@ -81,6 +83,7 @@ func Listen(o Options) (*Gateway, error) {
 			}
 			return nil, fmt.Errorf("rest-port: %w", err)
 		}
+		l = countingListener{l, &g.traffic}
 		if o.TLS != nil {
 			l = tls.NewListener(l, o.TLS)
 		}
@@ -107,39 +110,20 @@ func (g *Gateway) Close() {
 	}
 }
 
-// track limits the open connections. A new one displaces an idle one, so that clients without a token cannot fill the port.
-func (g *Gateway) track(c net.Conn, state http.ConnState) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	switch state {
-	case http.StateNew:
-		if g.open++; g.open > ConnectionsPerRequest*g.MaxRequests {
-			victim := c
-			for victim = range g.idle {
-				break
-			}
-			delete(g.idle, victim)
-			_ = victim.SetDeadline(time.Unix(1, 0)) // so that closing a TLS connection cannot block
-			go victim.Close()
-			if victim == c {
-				return
-			}
-		}
-		g.idle[c] = struct{}{}
-	case http.StateIdle:
-		g.idle[c] = struct{}{}
-	case http.StateActive:
-		delete(g.idle, c)
-	default:
-		delete(g.idle, c)
-		g.open--
-	}
-}
-
 // Info returns the names and values of the fields in INFO stats.
 func (g *Gateway) Info() []any {
-	return []any{"rest_requests", g.total.Load(), "rest_requests_refused", g.refused.Load(), "rest_requests_in_flight", g.requests.Load(),
-		"rest_subscriptions", g.subscriptions.Load(), "rest_memory", g.memory.Load()}
+	requests, _ := g.requests.use(0)
+	subscriptions, _ := g.subscriptions.use(0)
+	return []any{"rest_requests", g.total.Load(), "rest_requests_refused", g.refused.Load(), "rest_requests_displaced", g.displaced.Load(),
+		"rest_requests_in_flight", requests, "rest_subscriptions", subscriptions, "rest_memory", g.Memory.used()}
+}
+
+// Top calls show for requests and for subscriptions, with the n users who have the most.
+func (g *Gateway) Top(n int, show func(pool string, holdings []fair.Holding)) {
+	_, top := g.requests.use(n)
+	show("rest_requests_in_flight", top)
+	_, top = g.subscriptions.use(n)
+	show("rest_subscriptions", top)
 }
 
 // A failure is the response to a request as a whole.
@@ -163,11 +147,18 @@ func (g *Gateway) overLimit(status int, parameter string, limit int) error {
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.total.Add(1)
-	x := &exchange{g: g, w: w, r: r, control: http.NewResponseController(w), client: Client{Queued: Plain}}
-	x.body.g, x.replies.g = g, g
-	defer x.body.release()
-	defer x.replies.release()
-	if err := x.serve(); err != nil {
+	x := &exchange{g: g, w: w, r: r, control: http.NewResponseController(w), client: Client{Queued: Plain}, user: anonymous, began: time.Now()}
+	x.ctx, x.cancel = context.WithCancelCause(r.Context())
+	x.body, x.replies = x.newBuffer(), x.newBuffer()
+	x.answer()
+	if x.uploading() {
+		x.discardBody()
+	}
+}
+
+func (x *exchange) answer() {
+	defer x.finish()
+	if err := x.admit(); err != nil {
 		x.fail(err)
 	}
 }
@@ -179,17 +170,31 @@ type exchange struct {
 	r       *http.Request
 	control *http.ResponseController
 
+	user     string
+	began    time.Time
+	place    fair.Claim[*exchange]
+	overtime *time.Timer // ends it after it has lost its place
+
+	mu     sync.Mutex // orders GiveWay with the deadlines, and with changes of bodyRead
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
 	client        Client
 	endpoint      endpoint
 	base64, resp2 bool // the format of the response
 	bodyRead      bool
+	unavailable   bool // the reply was a ServerError
 	body, replies Buffer
 	out           []byte // of the response, not written yet
 }
 
-func (x *exchange) serve() error {
+// admit serves a request if its user gets a place for it. It returns the error of one that gets none.
+func (x *exchange) admit() error {
 	g := x.g
 	path, query, err := x.readHeader()
+	if err == nil {
+		err = x.identify()
+	}
 	if err != nil {
 		return err
 	}
@@ -197,44 +202,37 @@ func (x *exchange) serve() error {
 	if x.endpoint == subscription {
 		inFlight, limit = &g.subscriptions, "the limit of subscriptions, which is rest-max-requests"
 	}
-	admit := func() error {
-		if inFlight.Add(1) > int64(g.MaxRequests) {
-			inFlight.Add(-1)
-			return g.overLimit(http.StatusTooManyRequests, limit, g.MaxRequests)
-		}
-		return nil
+	if !inFlight.take(x) {
+		return g.overLimit(http.StatusTooManyRequests, limit, g.MaxRequests)
+	}
+	defer inFlight.leave(x)
+	if err := x.serve(path, query); err != nil {
+		x.fail(err)
+	}
+	return nil
+}
+
+func (x *exchange) serve(path, query []string) error {
+	g := x.g
+	if !g.connections.assign(x.r, x.user, false) {
+		return errGaveWay
 	}
 	space := g.chunks.Get().(*[smallBuffer / 2]byte)
 	defer g.chunks.Put(space)
 	x.body.Bytes = space[:0]
-	// Only a known user may hold memory or a place among the requests while its body arrives.
-	large, err := x.readBody(smallBuffer)
-	if err == nil && large {
-		err = x.authenticate()
-	}
-	if err == nil {
-		err = admit()
-	}
-	if err != nil {
+	if err := x.readBody(); err != nil {
 		return err
-	}
-	defer inFlight.Add(-1)
-	if large {
-		if _, err := x.readBody(g.MaxBody); err != nil {
-			return err
-		}
 	}
 	if x.endpoint == subscription {
 		return x.subscribe(path)
 	}
-	list, err := x.parse(path, query)
+	list, err := x.prepare(path, query)
 	if err != nil {
 		if refusal := x.authenticate(); refusal != nil {
 			return refusal
 		}
 		return err
 	}
-	x.body.Bytes = nil // its share of the memory now stands for the commands
 	if err := x.run(list); err != nil {
 		return err
 	}

@@ -25,6 +25,10 @@ const (
 	Refusal  = '!' // an error of the request as a whole
 )
 
+// ServerError replaces the '-' of an error reply to a Single client, if the server itself says that it is [Unavailable]. A script can
+// return the same text after it has written, so the text alone must not decide the status.
+const ServerError = '?'
+
 // End follows the commands of a request, and ends its client. It is a command without a name.
 const End = "*1\r\n$0\r\n\r\n"
 
@@ -34,13 +38,14 @@ const Handshake = "REST"
 // A Client says who sends commands. Every node that runs some checks the token itself.
 type Client struct {
 	Token, Addr, LocalAddr string
-	Queued                 int // the number of commands between MULTI and EXEC, Plain or Subscribe
+	Queued                 int // the number of commands between MULTI and EXEC, Plain, Subscribe or Single
 }
 
 // Values of Client.Queued for requests that are no transaction.
 const (
 	Plain     = -1
 	Subscribe = -2
+	Single    = -3 // like Plain, for the only command of a request. A node that does not know it treats it as Plain
 )
 
 // ErrOldNode is an error of Node.Dial.
@@ -50,7 +55,8 @@ var ErrOldNode = errors.New("CLUSTERDOWN the command was not run: the leader run
 type Node interface {
 	// Run runs commands, the last of which is End, on this node, and writes their replies to out. It returns when their client has
 	// ended, which it makes happen when ctx ends or out is full. A preempted script may read commands even later.
-	Run(ctx context.Context, c Client, commands []byte, out *Buffer)
+	// It returns the user of the token, if that is valid.
+	Run(ctx context.Context, c Client, commands []byte, out *Buffer) (user string, valid bool)
 	// Dial connects to the leader of a shard. It returns nil if that is this node, or if this node should wait for one.
 	Dial(ctx context.Context, shard int) (net.Conn, error)
 	// DialSelf connects to this node. Unlike Run, a connection pushes back on a slow reader.
@@ -60,22 +66,13 @@ type Node interface {
 const (
 	here        = -1              // instead of a shard: this node
 	searchTime  = 5 * time.Second // for which a request follows redirects without progress
+	blockedTime = 3 * time.Second // a node that keeps a command for longer has let it block, which is progress
 	minWindow   = 8
 	textUnknown = "UNCONFIRMED the node failed, lost its leadership or closed the client, so the command may or may not have run"
 	textNoNode  = "CLUSTERDOWN the command was not run: the node that must run it is unreachable"
 	textSkipped = "TRYAGAIN the command was not run, because an earlier one of the pipeline was interrupted"
 	textTooBig  = "UNCONFIRMED the replies exceed rest-max-memory, so they were dropped: the command may have run"
 )
-
-// authenticate returns an error unless the token is valid.
-func (x *exchange) authenticate() error {
-	out := Buffer{g: x.g}
-	x.g.Node.Run(x.r.Context(), x.client, []byte(End), &out)
-	if len(out.Bytes) > 0 {
-		return replyFailure(firstLine(out.Bytes))
-	}
-	return nil
-}
 
 // connect sends the handshake and commands. It writes concurrently, because a node replies, or closes, before it has read everything.
 func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop func()) {
@@ -101,7 +98,7 @@ func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop 
 
 // send runs commands at a shard, and adds to x.replies. It returns an error if it has sent nothing.
 func (x *exchange) send(shard int, commands []byte) error {
-	ctx := x.r.Context()
+	ctx := x.ctx
 	if shard != here {
 		dialing, cancel := context.WithTimeout(ctx, searchTime)
 		nc, err := x.g.Node.Dial(dialing, shard)
@@ -111,6 +108,7 @@ func (x *exchange) send(shard int, commands []byte) error {
 		if nc != nil {
 			defer x.connect(ctx, nc, commands)()
 			_, _ = io.CopyBuffer(&x.replies, struct{ io.Reader }{nc}, make([]byte, 4<<10)) // run finds what is missing
+			x.g.Barrier.await(ctx, commands)
 			return nil
 		}
 	}
@@ -124,8 +122,11 @@ func (x *exchange) run(list *commands) error {
 	if total == 0 {
 		return x.authenticate()
 	}
-	if x.endpoint == transaction {
+	switch x.endpoint {
+	case transaction:
 		x.client.Queued = total - 2
+	case single:
+		x.client.Queued = Single
 	}
 	// window bounds the commands that are sent at once. Otherwise a pipeline that alternates between shards would be sent again and again.
 	done, shard, window := 0, here, total
@@ -133,10 +134,16 @@ func (x *exchange) run(list *commands) error {
 	var stuck time.Time // since when redirects have brought no progress
 	for done < total {
 		from, end := len(out.Bytes), min(total, done+window)
-		n, rest := 0, []byte{Redirect}
+		n, rest, sent := 0, []byte{Redirect}, time.Now()
 		if err := x.send(shard, list.batch(done, end)); errors.Is(err, ErrOldNode) {
 			return x.fill(total-done, 1, err.Error())
 		} else if err == nil {
+			if time.Since(sent) > blockedTime {
+				retry, stuck = 0, time.Time{}
+			}
+			if len(out.Bytes) > from && out.Bytes[from] == ServerError {
+				out.Bytes[from], x.unavailable = '-', true
+			}
 			n, rest = countReplies(out.Bytes[from:], end-done)
 			out.Bytes = out.Bytes[:len(out.Bytes)-len(rest)]
 		}
@@ -157,13 +164,15 @@ func (x *exchange) run(list *commands) error {
 				return replyFailure(firstLine(rest))
 			}
 			return x.fill(total-done, 1, firstLine(rest))
+		case !redirected && x.gaveWay():
+			return x.fill(total-done, end-done, "UNCONFIRMED the command may or may not have run: "+textGaveWay)
 		case !redirected && out.full:
 			return x.fill(total-done, end-done, textTooBig)
 		case !redirected:
 			return x.fill(total-done, end-done, textUnknown)
 		case stuck.IsZero():
 			stuck = time.Now()
-		case time.Since(stuck) > searchTime, x.g.closing.Load(), retry != 0 && !retry.Wait(x.r.Context()):
+		case time.Since(stuck) > searchTime, x.g.closing.Load(), retry != 0 && !retry.Wait(x.ctx):
 			return x.fill(total-done, 1, textNoNode)
 		default:
 			retry = max(retry, 1) // two redirects are normal: to a shard, and to its new leader

@@ -34,7 +34,7 @@ func (x *exchange) subscribe(args []string) error {
 	var list commands
 	list.add(args...)
 	x.client.Queued = Subscribe
-	ctx, s := x.r.Context(), &stream{exchange: x}
+	ctx, s := x.ctx, &stream{exchange: x}
 	defer s.end()
 	var retry redial.Backoff
 	for shard, stuck := here, time.Now(); ; {
@@ -44,6 +44,8 @@ func (x *exchange) subscribe(args []string) error {
 		}
 		var err error
 		switch shard = here; {
+		case x.gaveWay():
+			err = replyFailure("TRYAGAIN " + textGaveWay)
 		case len(last) > 0 && last[0] == Redirect:
 			shard = shardOf(last)
 		case len(last) > 0:
@@ -56,6 +58,7 @@ func (x *exchange) subscribe(args []string) error {
 		case err != nil && s.timer == nil:
 			return err
 		case err != nil:
+			x.finish()
 			s.event([]byte("error"), nil, []byte(err.Error()))
 			return nil
 		case x.g.closing.Load(), retry != 0 && !retry.Wait(ctx), ctx.Err() != nil:
@@ -82,10 +85,14 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 		nc = s.g.Node.DialSelf()
 	}
 	defer s.connect(ctx, nc, command)()
-	for buf := []byte(nil); ; {
-		buf = slices.Grow(buf, 4<<10)
-		n, err := nc.Read(buf[len(buf):cap(buf)])
-		buf = buf[:len(buf)+n]
+	held, chunk := s.newBuffer(), make([]byte, 4<<10)
+	defer held.release()
+	for {
+		n, err := nc.Read(chunk)
+		if _, full := held.Write(chunk[:n]); full != nil { // the next event "subscribe" reports the gap
+			return nil, served
+		}
+		buf := held.Bytes
 		for len(buf) > 0 {
 			if buf[0] != '*' && firstLine(buf) != "" {
 				return buf, served
@@ -104,6 +111,7 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 		if err != nil {
 			return nil, served
 		}
+		held.keepLast(len(buf))
 	}
 }
 
@@ -136,10 +144,12 @@ func (s *stream) event(words ...[]byte) {
 	for payload := words[len(words)-1]; ; {
 		end := bytes.IndexAny(payload, "\r\n")
 		if end < 0 {
-			s.out = append(s.out, payload...)
+			s.putLong(payload)
 			break
 		}
-		s.out = append(append(s.out, payload[:end]...), "\ndata:"...)
+		s.putLong(payload[:end])
+		s.put("\ndata:")
+		s.flushIfLong()
 		if bytes.HasPrefix(payload[end:], []byte("\r\n")) {
 			end++
 		}
@@ -149,6 +159,14 @@ func (s *stream) event(words ...[]byte) {
 	}
 	s.put("\n\n")
 	s.send()
+}
+
+// putLong adds text without making a second copy of it.
+func (s *stream) putLong(text []byte) {
+	for part := range slices.Chunk(text, chunkSize) {
+		s.out = append(s.out, part...)
+		s.flushIfLong()
+	}
 }
 
 // escapeName encodes a channel as JavaScript's encodeURIComponent does, if it would break the event otherwise.

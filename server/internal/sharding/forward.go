@@ -231,6 +231,25 @@ func (c Call) Spread(reply []byte, turn uint64) func() ([]byte, error) {
 		if loadsScript {
 			return reply, nil
 		}
+		if d.kind == command.WithIndexThenCatalog {
+			return afterDeletion(answer, err)
+		}
 		return answer, err
 	}
+}
+
+// afterDeletion returns the result of FT.DROPINDEX DD, given that of dropping the index from the catalog. The documents are already
+// deleted, so its error must not have a code that says that the command was not run.
+func afterDeletion(answer []byte, err error) ([]byte, error) {
+	text := ""
+	if err != nil {
+		text = err.Error()
+	} else if line, failed := bytes.CutPrefix(answer, []byte("-")); failed {
+		text = string(bytes.TrimSpace(line))
+	}
+	switch code, reason, _ := strings.Cut(text, " "); code {
+	case "CLUSTERDOWN", "LOADING", "TRYAGAIN":
+		return nil, command.Error("UNCONFIRMED the documents are deleted, but the index remains: " + reason)
+	}
+	return answer, err
 }

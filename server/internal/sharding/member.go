@@ -189,7 +189,7 @@ func (sh *Shard) Cron() {
 	sh.electionTimeout.Store(int64(h.Config.ElectionTimeout) * int64(time.Millisecond))
 	own := h.KS.Ownership()
 	h.Clock.SetGuide(links.Clock(h.Clock))
-	h.Clock.Unobserved = own != nil && own.Slots.Len() == 0 && own.Prepared == nil
+	h.Clock.Unobserved = own != nil && own.Vacant()
 	if sh.state.Leaving() {
 		links.Refresh() // nothing is announced to a removed shard
 	}

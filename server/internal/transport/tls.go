@@ -1,29 +1,33 @@
-package server
+package transport
 
 import (
 	"bytes"
 	"crypto/tls"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/evald/evald/server/poll"
 )
 
-// secure is the TLS layer of a polled connection, between its socket and its buffers. It belongs to the loop.
+// secure is the TLS layer of a polled connection, between its socket and its buffers. It belongs to the loop, or to its I/O thread.
 //
 // crypto/tls expects a net.Conn that blocks. This one never does: Read returns the bytes that the loop has already received, and Write
 // queues records for the loop to send. When the input runs out, crypto/tls gets a temporary error, keeps the incomplete record, and
 // continues at the next call. The loop can therefore poll and batch TLS sockets like plain ones. Only the handshake, which costs as
-// much as hundreds of commands, runs on its own goroutine (conn_tls_handshake.go).
+// much as hundreds of commands, runs on its own goroutine (handshake.go).
 type secure struct {
 	tls       *tls.Conn
 	in        []byte     // received, and not yet read by tls
 	out       []byte     // records that the socket has not taken yet
 	ended     bool       // the socket has nothing more to read
 	handshake *handshake // nil: it is over
-	socket    net.Conn   // of a connection that the loop has given away. Then the methods do wait
+	client    SocketClient
+
+	socket   net.Conn   // of a connection that the loop has given away. Then the methods do wait
+	flushing sync.Mutex // then guards out
 }
 
 // sealSize is how many bytes of output are encrypted before the socket must take them.
@@ -68,6 +72,9 @@ func (t *secure) Read(p []byte) (int, error) {
 // Write implements net.Conn.
 func (t *secure) Write(p []byte) (int, error) {
 	if t.socket != nil {
+		if err := t.flush(); err != nil {
+			return 0, err
+		}
 		return t.socket.Write(p)
 	}
 	t.out = append(t.out, p...)
@@ -106,48 +113,57 @@ func (t *secure) SetReadDeadline(at time.Time) error {
 	return nil
 }
 
-// release returns the connection for other goroutines to use, which may wait for the socket. The loop must not use it any
-// more.
+// release returns the connection for other goroutines to use, which may wait for the socket.
 func (t *secure) release(socket net.Conn) net.Conn {
 	t.socket = socket
-	return t.tls
+	return released{t.tls, t}
 }
 
-// established reports whether the loop may read and write.
-func (t *secure) established() bool { return t != nil && t.handshake == nil }
+// released is a TLS connection that may have records left from its time on the loop.
+type released struct {
+	*tls.Conn
+	layer *secure
+}
 
-// batchable reports whether the socket may be read or written in a batch: it is plain, or its TLS layer has nothing queued.
-func (t *secure) batchable() bool { return t == nil || t.handshake == nil && len(t.in)+len(t.out) == 0 }
-
-// unsent returns how many bytes the socket has not taken yet.
-func (t *secure) unsent() int {
-	if !t.established() {
-		return 0
+func (r released) Write(p []byte) (int, error) {
+	if len(p) == 0 { // crypto/tls would not call its connection
+		return 0, r.layer.flush()
 	}
-	return len(t.out)
+	return r.Conn.Write(p)
 }
 
-// read receives once from c's socket. It returns 0 without an error when the client has gone.
-func (s *Server) read(c *conn, buf []byte) (int, error) {
-	if c.secure != nil {
-		return s.tls.read(c, buf)
+// flush sends those records.
+func (t *secure) flush() (err error) {
+	t.flushing.Lock()
+	defer t.flushing.Unlock()
+	if len(t.out) > 0 {
+		_, err = t.socket.Write(t.out)
+		t.out = nil
 	}
-	return poll.Read(c.fd, buf)
+	return err
 }
 
-// read receives once from a TLS socket, and decrypts into buf, which must have readSize bytes.
-func (e *encryption) read(c *conn, buf []byte) (int, error) {
-	t := c.secure
+// Secure reports whether the socket speaks TLS. s may be nil.
+func (s *Socket) Secure() bool { return s != nil && s.secure != nil }
+
+// Secured reports whether its handshake is over, too. s may be nil.
+func (s *Socket) Secured() bool { return s.Secure() && s.secure.handshake == nil }
+
+// State returns the result of the handshake.
+func (s *Socket) State() tls.ConnectionState { return s.secure.tls.ConnectionState() }
+
+// readSecure receives once, and decrypts into buf.
+func (s *Socket) readSecure(buf []byte) (int, error) {
+	t := s.secure
 	if t.handshake != nil {
-		e.receiveHandshake(c, buf)
-		return 0, syscall.EAGAIN
+		return 0, s.receiveHandshake(buf)
 	}
 	if len(t.in) == 0 { // otherwise the handshake has left some input
 		read := poll.Transfer{Buf: cipherSpace(buf)}
-		read.N, read.Err = poll.Read(c.fd, read.Buf)
-		t.received(read)
+		read.N, read.Err = s.set.Kernel.Read(s.fd, read.Buf)
+		t.received(&read)
 	}
-	return e.decrypt(c, buf)
+	return s.decrypt(buf)
 }
 
 // cipherSpace returns the part of buf that may receive records which are then decrypted into buf. The plaintext is at most one record
@@ -155,15 +171,15 @@ func (e *encryption) read(c *conn, buf []byte) (int, error) {
 func cipherSpace(buf []byte) []byte { return buf[maxRecord:] }
 
 // received takes the result of a read from the socket.
-func (t *secure) received(read poll.Transfer) {
-	t.ended = t.ended || read.N <= 0 && !isAgain(read.Err)
+func (t *secure) received(read *poll.Transfer) {
+	t.ended = t.ended || read.N <= 0 && !WouldBlock(read.Err)
 	t.in = read.Buf[:max(read.N, 0)]
 }
 
 // decrypt decrypts all complete records into buf: the poller would not report bytes that stayed in crypto/tls. Its results are those of
 // a read from a plain socket.
-func (e *encryption) decrypt(c *conn, buf []byte) (int, error) {
-	t := c.secure
+func (s *Socket) decrypt(buf []byte) (int, error) {
+	t := s.secure
 	var err error
 	total := 0
 	for err == nil && total < len(buf) {
@@ -173,7 +189,7 @@ func (e *encryption) decrypt(c *conn, buf []byte) (int, error) {
 	}
 	t.in = nil
 	if len(t.out) > 0 { // crypto/tls has answered by itself, as to a key update
-		e.clients.wrote(c)
+		s.set.Post(t.client.Writable)
 	}
 	switch {
 	case len(t.out) > 2*sealedSpace: // a client asks for such answers and never reads them
@@ -183,7 +199,7 @@ func (e *encryption) decrypt(c *conn, buf []byte) (int, error) {
 			return 0, syscall.EAGAIN
 		}
 	case total > 0:
-		e.inbox.post(func() { e.receive(c) }) // reports the error once the commands before it have run
+		s.set.Post(t.client.Readable) // reports the error once the commands before it have run
 	}
 	return total, nil
 }
@@ -203,22 +219,22 @@ func (t *secure) keep(records []byte) {
 	}
 }
 
-// send encrypts b and sends it. It returns how much of b is encrypted. Records that did not fit into the socket wait in c.secure.out.
-func (e *encryption) send(c *conn, b []byte) (taken int, err error) {
-	t := c.secure
+// sendSecure encrypts b and sends it. It returns how much of b is encrypted. Records that did not fit into the socket wait in out.
+func (s *Socket) sendSecure(b []byte) (taken int, err error) {
+	t := s.secure
 	for t.handshake == nil && (len(t.out) > 0 || taken < len(b)) {
 		records := t.out
 		if len(records) == 0 {
 			part := b[taken:min(len(b), taken+sealSize)]
-			if records, err = t.seal(e.sockets.sealed[:0], part); err != nil {
+			if records, err = t.seal(s.set.sealed[:0], part); err != nil {
 				return taken, err
 			}
-			e.sockets.sealed = records
+			s.set.sealed = records
 			taken += len(part)
 		}
 		t.out = nil
-		n, err := poll.Write(c.fd, records)
-		if err != nil && !isAgain(err) {
+		n, err := s.set.Kernel.Write(s.fd, records)
+		if err != nil && !WouldBlock(err) {
 			return taken, err
 		}
 		if n < len(records) {
@@ -229,17 +245,11 @@ func (e *encryption) send(c *conn, b []byte) (taken int, err error) {
 	return taken, nil
 }
 
-// isAgain reports whether a socket has nothing to read, or no room, at the moment.
-func isAgain(err error) bool { return err == syscall.EAGAIN || err == syscall.EINTR }
-
 // endSecure sends the close_notify alert, if the socket takes it at once.
-func (c *conn) endSecure() {
-	t := c.secure
-	if t.handshake != nil {
-		return // its goroutine may have the connection
-	}
+func (s *Socket) endSecure() {
+	t := s.secure
 	t.tls.CloseWrite() // fails if the handshake did, and then there is an alert to be sent already
 	if len(t.out) > 0 {
-		poll.Write(c.fd, t.out)
+		s.set.Kernel.Write(s.fd, t.out)
 	}
 }

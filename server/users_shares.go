@@ -1,0 +1,31 @@
+package server
+
+// INFO shares: who holds the most of each limit that users share (internal/base/fair). The loop runs this file.
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/evald/evald/internal/base/fair"
+)
+
+// maxShownShares bounds the lines for each limit, and so the labels of metrics.
+const maxShownShares = 20
+
+// infoShares writes the name last, because it may contain commas.
+func (s *Server) infoShares(b *strings.Builder) {
+	line := 0
+	show := func(pool string, holdings []fair.Holding) {
+		for _, h := range holdings {
+			fmt.Fprintf(b, "user_share%d:pool=%s,held=%d,name=%s\r\n", line, pool, h.Held, h.User)
+			line++
+		}
+	}
+	show("call_ids_bytes", s.callIDs.Top(maxShownShares))
+	s.live.Top(maxShownShares, show)
+	show("search_cursor_bytes", s.indexes.TopCursors(maxShownShares))
+	if g := s.rest.gateway; g != nil {
+		g.Top(maxShownShares, show)
+	}
+	show("rest_memory", s.rest.budget.Top(maxShownShares))
+}
