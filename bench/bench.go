@@ -66,6 +66,10 @@ type Options struct {
 	CountErrors bool
 	// DialShard opens a connection to a node of the cluster that addr, one of Addrs, belongs to. nil stands for Dial.
 	DialShard func(ctx context.Context, addr, node string) (net.Conn, error)
+	// FreshRounds flushes the database between rounds, provided that it was empty on every server at the start.
+	FreshRounds bool
+	// OwnServer says that nothing else uses the server, so a flush covers all its databases.
+	OwnServer bool
 
 	evalds   []string                   // the addresses of the servers that are evald
 	clusters map[string]*remote.Cluster // those of Addrs that are sharded
@@ -228,9 +232,19 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	if o.Warmup {
 		first = -1
 	}
+	fresh := o.FreshRounds && (o.Rounds-first)*len(rates) > 1
+	stale := fresh && o.onServers(ctx, setup.requireEmpty) != nil
 	for _, load := range loads {
 		for _, rate := range rates {
 			for round := first; round < o.Rounds; round++ {
+				if fresh && !stale {
+					if err := o.onServers(ctx, setup.flush); err != nil {
+						if !refused(err) {
+							return nil, fmt.Errorf("flush between rounds: %w", err)
+						}
+						stale = true
+					}
+				}
 				for i, addr := range o.Addrs {
 					r, err := measure(ctx, o, load, addr, rate, round, round == first && rate == rates[0])
 					if err != nil {
@@ -245,6 +259,9 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 		}
 	}
 	report.summarise()
+	if stale {
+		report.Warnings = append(report.Warnings, "later rounds ran on the data of earlier ones: use an empty database that may be flushed")
+	}
 	return report, nil
 }
 

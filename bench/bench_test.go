@@ -22,6 +22,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestTemplate(t *testing.T) {
@@ -100,7 +101,7 @@ func serve(t *testing.T, reply func(n int, cmd []resp.Value) string) string {
 var drivers = map[string]func(*driver, context.Context) error{"own": (*driver).run, "goroutines": (*driver).runGoroutines}
 
 func newDriver(addr string, requests, clients, pipeline int) *driver {
-	o := Options{Dial: dialPlain, Requests: requests, Clients: clients, Pipeline: pipeline, Timeout: 10 * time.Second}
+	o := Options{Dial: dialPlain, Requests: requests, Clients: clients, Pipeline: pipeline, Timeout: testwait.Timeout}
 	return roundDriver(o, addr, []arg{text("ECHO"), {"", inOrder, 0, ""}}, 0, 0)
 }
 

@@ -38,20 +38,31 @@ type Comparison struct {
 // Change compares the run time of two versions. Change, Low and High are fractions: 0.2 is 20% slower.
 type Change struct {
 	Name   string  `json:"name"`
-	Before float64 `json:"before_us"` // the median of the rounds
+	Before float64 `json:"before_us"` // the mean of all calls
 	After  float64 `json:"after_us"`
-	Change float64 `json:"change"` // the median of the pairs
+	Change float64 `json:"change"` // of the total time, unless Median is set
 	Low    float64 `json:"low"`    // its confidence interval
 	High   float64 `json:"high"`
+
+	Calls     int        `json:"calls"`         // of each version
+	P99       [2]float64 `json:"p99_us"`        // the old and the new latency: the median of the rounds
+	Max       [2]float64 `json:"max_us"`        // the slowest request of any round
+	Median    bool       `json:"median"`        // the total was too noisy, so Change is the median of the pairs
+	TooFew    bool       `json:"too_few_calls"` // there is no verdict
+	Unsettled bool       `json:"unsettled"`     // the total time may be on either side of the limit
+
+	part bool // of a mix
 }
 
 // Significant reports whether the versions differ.
 func (c Change) Significant() bool {
-	return (c.Low > 0 || c.High < 0) && math.Abs(c.Change) >= resolution
+	return !c.TooFew && (c.Low > 0 || c.High < 0) && math.Abs(c.Change) >= resolution
 }
 
-// Exceeds reports whether the new version is slower by more than a limit.
-func (c Change) Exceeds(limit float64) bool { return c.Significant() && c.Change > limit }
+// Exceeds reports whether the new version is slower by more than a limit. For one call of a mix, the whole interval must be.
+func (c Change) Exceeds(limit float64) bool {
+	return c.Significant() && c.Change > limit && (!c.part || c.Low > limit)
+}
 
 // Decided reports whether the whole interval is on one side of a limit.
 func (c Change) Decided(limit float64) bool { return c.Low > limit || c.High <= max(limit, resolution) }
@@ -59,6 +70,7 @@ func (c Change) Decided(limit float64) bool { return c.Low > limit || c.High <= 
 // Compare measures two custom workloads, which differ only in their code. limit is the slowdown that matters, as a fraction.
 //
 // The server's database must be empty. It is flushed before each round, and then filled by Setup.
+// Without Options.Requests, a round has 1,000 to 10,000 requests, fewer for a slow workload.
 func Compare(ctx context.Context, old, changed Options, limit float64) (result *Comparison, err error) {
 	pairs := old.Rounds
 	if len(old.Addrs) != 1 || len(old.Calls) == 0 || len(old.Calls) != len(changed.Calls) || pairs != 0 && pairs < MinPairs {
@@ -86,6 +98,12 @@ func Compare(ctx context.Context, old, changed Options, limit float64) (result *
 			err = fmt.Errorf("clean up %s: %w", addr, failed)
 		}
 	}()
+	if old.Requests == 0 {
+		if o.Requests, err = versions[0].roundSize(ctx); err != nil {
+			return nil, fmt.Errorf("old version: %w", err)
+		}
+		versions[0].o.Requests, versions[1].o.Requests = o.Requests, o.Requests
+	}
 	result = &Comparison{Addr: addr, Server: versions[0].server, Requests: o.Requests}
 	if err := result.run(ctx, versions, pairs, limit); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
@@ -117,6 +135,14 @@ func newVersion(ctx context.Context, o Options) (v version, err error) {
 	return v, err
 }
 
+// roundSize chooses the requests of a round. A long round reaches the slow paths that depend on what earlier calls wrote.
+func (v version) roundSize(ctx context.Context) (int, error) {
+	const fewest, most, micros = 1000, 10_000, 500_000
+	v.o.Requests = fewest
+	r, err := measure(ctx, v.o, v.load, v.o.Addrs[0], 0, 0, true)
+	return max(fewest, min(most, int(micros/max(1, r.ServerTime)))), err
+}
+
 // run measures so many pairs, or as many as it takes if that is 0. The versions take turns in going first.
 func (c *Comparison) run(ctx context.Context, versions [2]version, pairs int, limit float64) error {
 	var rounds [2][]Result
@@ -138,8 +164,8 @@ func (c *Comparison) run(ctx context.Context, versions [2]version, pairs int, li
 			}
 		}
 		if c.Pairs = pair + 1; c.Pairs > 0 && (c.Pairs == pairs || c.Pairs%pairStep == 0) {
-			c.Changes = changes(rounds[0], rounds[1])
-			if pairs == 0 && !slices.ContainsFunc(c.Changes, func(c Change) bool { return !c.Decided(limit) }) {
+			c.Changes = changes(rounds[0], rounds[1], limit)
+			if pairs == 0 && settled(c.Changes, limit) {
 				break
 			}
 		}
@@ -147,28 +173,13 @@ func (c *Comparison) run(ctx context.Context, versions [2]version, pairs int, li
 	return nil
 }
 
-// changes compares the workload, and each call that was measured in enough pairs.
-func changes(old, changed []Result) (list []Change) {
-	add := func(name string, runTime func(Result) float64) {
-		var before, after []float64
-		for i := range old {
-			if a, b := runTime(old[i]), runTime(changed[i]); a > 0 && b > 0 {
-				before, after = append(before, a), append(after, b)
-			}
-		}
-		if len(before) >= MinPairs {
-			list = append(list, changeOf(name, before, after))
-		}
-	}
-	add(changed[0].Workload, func(r Result) float64 { return r.ServerTime })
-	for i, call := range changed[0].Detail.Calls {
-		add(call.Name, func(r Result) float64 { return r.Detail.Calls[i].RunTime })
-	}
-	return list
-}
-
 // changeOf compares paired samples. The interval is that of the sign test, which assumes nothing about their distribution.
 func changeOf(name string, before, after []float64) Change {
+	return signTest(name, before, after, errorRate)
+}
+
+// signTest is changeOf at an error rate.
+func signTest(name string, before, after []float64, alpha float64) Change {
 	n := len(before)
 	ratios := make([]float64, n)
 	for i := range ratios {
@@ -179,11 +190,11 @@ func changeOf(name string, before, after []float64) Change {
 	skip, term := 0, math.Pow(0.5, float64(n))
 	for tail := term; ; skip++ {
 		term *= float64(n-skip) / float64(skip+1)
-		if tail += term; 2*tail > 1-Confidence/100.0 {
+		if tail += term; 2*tail > alpha {
 			break
 		}
 	}
-	return Change{name, median(before), median(after), median(ratios), ratios[skip], ratios[n-1-skip]}
+	return Change{Name: name, Before: median(before), After: median(after), Change: median(ratios), Low: ratios[skip], High: ratios[n-1-skip]}
 }
 
 // onServer calls do with a connection to the first server.
@@ -197,6 +208,14 @@ func (o Options) onServer(ctx context.Context, do func(setup) error) error {
 	return do(setup{ctx: ctx, c: respclient.New(conn), shards: o.clusters[o.Addrs[0]], o: o})
 }
 
+// onServers calls do for each server, until it fails.
+func (o Options) onServers(ctx context.Context, do func(setup) error) (err error) {
+	for ; len(o.Addrs) > 0 && err == nil; o.Addrs = o.Addrs[1:] {
+		err = o.onServer(ctx, do)
+	}
+	return err
+}
+
 func (s setup) requireEmpty() error {
 	return s.everywhere(func(c *respclient.Client) error {
 		size, err := c.Do("DBSIZE")
@@ -208,8 +227,12 @@ func (s setup) requireEmpty() error {
 }
 
 func (s setup) flush() error {
+	command := "FLUSHDB"
+	if s.o.OwnServer {
+		command = "FLUSHALL"
+	}
 	return s.everywhere(func(c *respclient.Client) error {
-		_, err := c.Do("FLUSHDB", "SYNC")
+		_, err := c.Do(command, "SYNC")
 		return err
 	})
 }

@@ -48,7 +48,7 @@ func recipeRequests() map[string]workload {
 			command: func(Options) []arg { return []arg{one, {locks, inOrder, 0, ""}, token} }},
 		"sliding_window": {everyRound: true, fill: eachKey(limiterCount, unlink("bench:log:")),
 			command: func(o Options) []arg {
-				return []arg{one, {"bench:log:", random, limiterCount(o), ""}, limit, ttl, {"request:", inOrder, 0, ""}}
+				return []arg{one, {"bench:log:", random, limiterCount(o), ""}, limit, ttl}
 			}},
 		"token_bucket": {everyRound: true, fill: eachKey(limiterCount, unlink("bench:bucket:")),
 			command: func(o Options) []arg { return []arg{one, {"bench:bucket:", random, limiterCount(o), ""}, limit, one} }},

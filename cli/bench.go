@@ -30,7 +30,7 @@ Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYT
 NAME=VALUE words replace --keys and --args if the script or function has a header.
 
 Use --rate to measure latency: without it, clients wait for replies, which hides stalls.
-Exit status: 0 success, 1 failed run or error replies, 2 threshold exceeded.
+Exit status: 0 success, 1 failed run or error replies, 2 threshold exceeded or different results.
 
 Your own workloads leave their keys on the server (see --teardown). Built-in workloads use keys that
 start with "bench:" and delete them afterwards:`
@@ -63,6 +63,8 @@ func benchFlags() []cli.Flag {
 		&cli.StringFlag{Name: "dir", Usage: "with --monitor, take the text and names of scripts from `DIR`"},
 		&cli.StringFlag{Name: "against", Usage: "compare the run time with that of the older script, library or directory in `PATH`; " +
 			"needs an empty database, and without --addr starts its own server"},
+		&cli.BoolFlag{Name: "allow-different", Usage: "with --against, time the versions even if their replies or data differ"},
+		&cli.BoolFlag{Name: "allow-skipped", Usage: "with --monitor, leave out the calls of scripts whose text is unknown"},
 		repeatable("setup", "run the Lua script in `FILE` before each round"),
 		repeatable("teardown", "run the Lua script in `FILE` after the run"),
 		repeatable("pattern", "comma-separated `NAMES` of bundled functions or libraries, or all "+

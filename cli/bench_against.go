@@ -70,12 +70,22 @@ func (a *App) benchAgainst(c *cli.Context, old, changed bench.Options) error {
 		}
 		defer server.Close()
 		changed.Addrs, changed.Dial, changed.DialShard = []string{server.Addr()}, nil, nil
+		changed.OwnServer = true
 	}
 	changed.Clients, changed.Pipeline = cmp.Or(changed.Clients, 1), cmp.Or(changed.Pipeline, againstPipeline)
-	changed.Requests, changed.CountErrors = cmp.Or(changed.Requests, againstRequests), maxErrors > 0
+	changed.CountErrors = maxErrors > 0
+	if c.IsSet("rounds") { // otherwise Compare chooses both
+		changed.Requests = cmp.Or(changed.Requests, againstRequests)
+	}
 	before := changed
 	before.Calls, before.Replay, before.Libraries = old.Calls, old.Replay, old.Libraries
-	result, err := bench.Compare(c.Context, before, changed, limit.Limit/100)
+	if !c.Bool("allow-different") {
+		err = a.requireSameResults(c.Context, [2]bench.Options{before, changed})
+	}
+	var result *bench.Comparison
+	if err == nil {
+		result, err = bench.Compare(c.Context, before, changed, limit.Limit/100)
+	}
 	if c.Context.Err() != nil {
 		return errInterrupted
 	}
@@ -92,8 +102,8 @@ func (a *App) benchAgainst(c *cli.Context, old, changed bench.Options) error {
 
 func (a *App) writeComparison(result *bench.Comparison, limit float64, asJSON bool) error {
 	for _, c := range result.Changes {
-		if !c.Decided(limit) && !c.Exceeds(limit) {
-			fmt.Fprintf(a.Err, "warning: %s may be up to %.0f%% slower: raise --rounds or --requests, or use an idle machine\n", c.Name, 100*c.High)
+		if c.Unsettled && !c.Exceeds(limit) {
+			fmt.Fprintf(a.Err, "warning: %s may be over %.4g%% slower: raise --rounds or --requests, or use an idle machine\n", c.Name, 100*limit)
 		}
 	}
 	if asJSON {
@@ -104,19 +114,16 @@ func (a *App) writeComparison(result *bench.Comparison, limit float64, asJSON bo
 	fmt.Fprintf(a.Out, "run time per call in %s %s: %d pairs of rounds, %d requests per round\n\n", result.Server.Product,
 		result.Server.Version, result.Pairs, result.Requests)
 	t := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "workload\told us\tnew us\tchange\t%d%% interval\tresult\n", bench.Confidence)
+	fmt.Fprintf(t, "workload\told us\tnew us\tchange\t%d%% interval\tp99 latency us\tmax latency us\tresult\n", bench.Confidence)
 	for _, c := range result.Changes {
-		verdict := "no difference"
-		switch {
-		case c.Exceeds(limit):
-			verdict = "slower: FAIL"
-		case c.Significant() && c.Change > 0:
-			verdict = "slower, within the threshold"
-		case c.Significant():
-			verdict = "faster"
+		change := fmt.Sprintf("%+.1f%%\t%+.1f%% to %+.1f%%", 100*c.Change, 100*c.Low, 100*c.High)
+		if c.TooFew {
+			change = "-\t-"
+		} else if c.Median {
+			change += " (median)"
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%+.1f%%\t%+.1f%% to %+.1f%%\t%s\n", c.Name, c.Before, c.After,
-			100*c.Change, 100*c.Low, 100*c.High, verdict)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%s\t%.0f -> %.0f\t%.0f -> %.0f\t%s\n", c.Name, c.Before, c.After, change,
+			c.P99[0], c.P99[1], c.Max[0], c.Max[1], c.Verdict(limit))
 	}
 	return t.Flush()
 }

@@ -34,11 +34,15 @@ func (a *App) benchMonitor(c *cli.Context, o, old *bench.Options) error {
 	if err != nil {
 		return fmt.Errorf("--monitor: %w", err)
 	}
+	log.DropCallIDs()
 	scripts, unknown := log.Identify(slices.Concat(current, previous))
 	fmt.Fprintf(a.Err, "%s: %s\n", c.String("monitor"), log.Summary())
 	if len(unknown) > 0 {
 		fmt.Fprintf(a.Err, "warning: neither the log nor --dir has the text of %s, such as %s\n", number(len(unknown), "script"),
 			reply.Harmless(strings.Join(unknown[:min(3, len(unknown))], ", ")))
+		if !c.Bool("allow-skipped") {
+			return fmt.Errorf("%s would be skipped: put the scripts in --dir, or use --allow-skipped", number(log.UnknownCalls(), "script call"))
+		}
 	}
 	if len(log.Databases) > 1 {
 		fmt.Fprintf(a.Err, "warning: the log uses %d databases, and all its commands are sent to one\n", len(log.Databases))
@@ -49,6 +53,7 @@ func (a *App) benchMonitor(c *cli.Context, o, old *bench.Options) error {
 	if err := log.Fill(o, scripts, current); err != nil {
 		return fmt.Errorf("--monitor: %w", err)
 	}
+	o.FreshRounds = !o.Keep
 	if o.Clients == 0 {
 		o.Clients = 1
 	}

@@ -57,7 +57,11 @@ func (h benchHeaders) byName(call bench.Call) (bench.Call, error) {
 	if header == nil {
 		return call, fmt.Errorf("%s has no valid header with @key or @arg, which named arguments need", call.Name)
 	}
-	words, err = templatesByName(*header, words)
+	user := ""
+	if h.server != nil {
+		user = h.server.user
+	}
+	words, err = templatesByName(header.CalledBy(user), words)
 	call.Args = slices.Concat(head, words)
 	return call, err
 }

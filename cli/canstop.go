@@ -22,7 +22,7 @@ func (a *App) canStopCommand(flags []cli.Flag) *cli.Command {
 }
 
 func (a *App) canStop(c *cli.Context) error {
-	node, _, _ := strings.Cut(c.Args().First(), "@")
+	node, _, _ := strings.Cut(bracketIPv6(c.Args().First()), "@")
 	if _, _, err := net.SplitHostPort(node); err != nil || c.NArg() != 1 {
 		return errors.New("can-stop takes the HOST:PORT of one node, after the options")
 	}

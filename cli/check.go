@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/check"
 )
 
 func (a *App) checkCommand() *cli.Command {
@@ -29,7 +30,8 @@ func (a *App) checkCommand() *cli.Command {
 			&cli.BoolFlag{Name: "redis", Usage: "functions: also report features that Redis 7.0 lacks"},
 			&cli.BoolFlag{Name: "json", Usage: "functions: print a JSON object for each problem"},
 			&cli.StringSliceFlag{Name: "severity", Usage: "functions: set `RULE=LEVEL`, where LEVEL is error, warning or off"},
-			&cli.BoolFlag{Name: "strict", Usage: "functions: treat warnings as errors"},
+			&cli.BoolFlag{Name: "strict", Usage: "functions: treat warnings as errors, except those of advisory rules"},
+			&cli.BoolFlag{Name: "github", Usage: "functions: also print GitHub Actions annotations"},
 			&cli.BoolFlag{Name: "rules", Usage: "functions: list the rules and their severities"},
 			&cli.StringFlag{Name: "baseline", Usage: "functions: use `FILE` instead of the nearest " + policyName},
 			&cli.BoolFlag{Name: "write-baseline", Usage: "functions: accept the current findings, so that only new ones are reported"},
@@ -49,7 +51,10 @@ func (a *App) checkCommand() *cli.Command {
 
 func (a *App) checkPaths(c *cli.Context, paths []string) error {
 	o := &lintOptions{redis: c.Bool("redis"), asJSON: c.Bool("json"), accept: c.Bool("write-baseline"), strict: c.Bool("strict"),
-		config: c.String("baseline"), overrides: map[string]string{}}
+		config: c.String("baseline"), overrides: map[string]string{}, github: c.Bool("github")}
+	if o.github && o.asJSON {
+		return errors.New("--github cannot be combined with --json")
+	}
 	for _, list := range c.StringSlice("severity") {
 		for setting := range strings.SplitSeq(list, ",") {
 			rule, level, _ := strings.Cut(setting, "=")
@@ -146,7 +151,7 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 	wrong, warnings, extensions := 0, 0, 0
 	broken := map[string]bool{}
 	for _, f := range problems {
-		f.Warning = f.Warning && !o.strict
+		f.Warning = f.Warning && (!o.strict || check.Advisory(f.Rule))
 		if f.Extension && !o.redis {
 			extensions++
 			continue
@@ -156,6 +161,9 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 		} else {
 			wrong++
 			broken[f.path] = true
+		}
+		if o.github {
+			annotate(a.Out, f.Rule, project.Finding{File: f.path, Line: f.Line, Column: f.Column, Text: f.Text, Warning: f.Warning})
 		}
 		if !o.asJSON {
 			f.write(a.Out, colour)

@@ -165,6 +165,7 @@ func (p *lintPolicy) write() error {
 // lintOptions are the flags of evald check, and the policies that it has read.
 type lintOptions struct {
 	redis, asJSON, accept, strict bool
+	github                        bool
 	config                        string // "": each path has its nearest
 	overrides                     map[string]string
 	policies                      []*lintPolicy
@@ -213,6 +214,9 @@ func (o *lintOptions) finish(w io.Writer) error {
 func (p *lintPolicy) listRules(w io.Writer) {
 	rules := check.Rules()
 	for _, rule := range slices.Sorted(maps.Keys(rules)) {
+		if check.Advisory(rule) {
+			rules[rule] += " (advisory)"
+		}
 		fmt.Fprintf(w, "%-14s %-8s %s\n", rule, p.severity(rule), rules[rule])
 	}
 }

@@ -31,7 +31,7 @@ func (a *App) clusterCommand() *cli.Command {
 				if c.NArg() != 1 {
 					return fmt.Errorf("%s takes the address of one node, after the options", name)
 				}
-				node := c.Args().First()
+				node := bracketIPv6(c.Args().First())
 				if _, _, err := net.SplitHostPort(node); err != nil {
 					return fmt.Errorf("%s: %q is not HOST:PORT", name, node)
 				}

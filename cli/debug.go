@@ -79,6 +79,9 @@ func (a *App) debug(c *cli.Context) error {
 	if header == nil && allNamed(words) {
 		fmt.Fprintf(a.Err, "%s has no valid header with @key or @arg, so %q is passed as it is\n", what, words[0])
 	}
+	if header != nil {
+		header = new(header.CalledBy(e.user))
+	}
 	keys, args, err := splitCall(header, words)
 	if err != nil {
 		return err
@@ -166,6 +169,9 @@ func (d *debugScreen) run(script ...string) error {
 	}
 	d.begun = true
 	if _, err := d.ask("catch"); err != nil { // Redis answers that it has no such command
+		return err
+	}
+	if _, err := d.ask("statements"); err != nil { // likewise
 		return err
 	}
 	listing, err := d.ask("whole")

@@ -106,6 +106,9 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 	}
 	changed, err := a.changes(c, p, primaries, scripts)
 	if err == nil {
+		err = a.refuseOldNodes(c.Context, e, primaries[0], changed)
+	}
+	if err == nil {
 		err = a.refuseBreaking(c, dir, settings, a.breakingChanges(primaries, changed))
 	}
 	if err != nil {

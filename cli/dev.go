@@ -39,6 +39,9 @@ func (a *App) devCommand() *cli.Command {
 			&cli.StringFlag{Name: "addr", Usage: "listen on `HOST:PORT`", Value: defaultAddr},
 			&cli.StringFlag{Name: "to", Usage: "load the functions into an existing server: " + addressForms},
 			&cli.BoolFlag{Name: "no-tests", Usage: "do not run tests"},
+			&cli.BoolFlag{Name: "coverage", Usage: "at exit, report findings and coverage for the scripts that clients have sent"},
+			&cli.StringFlag{Name: "lcov", Usage: "like --coverage, and write LCOV coverage to `FILE`"},
+			&cli.StringFlag{Name: "exec", Usage: "run the shell `COMMAND`, such as the application's tests, then exit with its status"},
 			&cli.IntFlag{Name: "console-port", Usage: "serve the web console on `PORT` of 127.0.0.1", Value: devConsolePort,
 				DefaultText: fmt.Sprint(devConsolePort, ", or a free port")},
 			&cli.BoolFlag{Name: "no-console", Usage: "do not serve the web console"},
@@ -51,6 +54,10 @@ func (a *App) devCommand() *cli.Command {
 			if c.NArg() == 1 {
 				d.dir = c.Args().First()
 			}
+			d.command, d.coverage, d.ownScripts = c.String("exec"), c.Bool("coverage") || c.String("lcov") != "", map[string]bool{}
+			if c.IsSet("exec") && d.command == "" {
+				return errors.New("--exec needs a command")
+			}
 			d.out = &shared{w: a.Out}
 			d.colour = project.Colour(isTerminal(a.Out))
 			addr, stop, err := d.server(c)
@@ -59,7 +66,11 @@ func (a *App) devCommand() *cli.Command {
 			}
 			defer stop()
 			defer d.testServer.Close()
-			return d.serve(c.Context, addr)
+			err = d.serve(c.Context, addr)
+			if d.coverage && d.serving.Load() != nil {
+				err = cmp.Or(err, d.report(c.Context, c.String("lcov")))
+			}
+			return err
 		},
 	}
 }
@@ -71,6 +82,10 @@ type dev struct {
 	out    io.Writer
 	colour project.Colour
 	tests  bool
+
+	command    string // of --exec
+	coverage   bool
+	ownScripts map[string]bool // the source of every version of a script that this process has loaded
 
 	dial       func(ctx context.Context) (*respclient.Client, error)
 	own        bool              // the server is this process's
@@ -101,6 +116,8 @@ func (d *dev) failed(err error) {
 		var b strings.Builder
 		(&report{w: &b, colour: d.colour, project: d.serving.Load()}).place(&b, *f)
 		d.say("%s", b.String())
+	} else if d.coverage {
+		d.say("%s %s", d.colour.Red("✗"), reply.Harmless(reply.OneLine(err)))
 	}
 }
 
@@ -109,6 +126,9 @@ func (d *dev) server(c *cli.Context) (addr string, stop func(), err error) {
 	d.names = map[string]bool{}
 	if c.IsSet("console-port") && (c.String("to") != "" || c.Bool("no-console")) {
 		return "", nil, errors.New("--console-port cannot be combined with --to or --no-console")
+	}
+	if c.String("to") != "" && d.coverage {
+		return "", nil, errors.New("--to cannot be combined with --coverage or --lcov: coverage requires the built-in server")
 	}
 	if c.String("to") != "" {
 		e, err := d.app.server(c, "to")
@@ -119,6 +139,12 @@ func (d *dev) server(c *cli.Context) (addr string, stop func(), err error) {
 		Log: slog.New(&scriptLog{w: d.out, colour: d.colour}), Failed: d.failed})
 	if err != nil {
 		return "", nil, fmt.Errorf("%w: --addr chooses another address", err)
+	}
+	if d.coverage {
+		if err := startCoverage(s); err != nil {
+			s.Close()
+			return "", nil, err
+		}
 	}
 	closeConsole, err := d.openConsole(c, s)
 	if err != nil {
@@ -142,6 +168,9 @@ func (d *dev) serve(ctx context.Context, addr string) error {
 		fmt.Fprintln(d.out, d.console)
 	}
 	fmt.Fprintln(d.out)
+	if d.command != "" {
+		return d.execute(ctx, addr)
+	}
 	return watchFolder(ctx, d.dir, func() error { return d.update(ctx) })
 }
 
@@ -294,6 +323,7 @@ func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []pr
 		}
 		if _, err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
 			loaded++
+			d.ownScripts[f.Source] = true
 		} else if remote.Refused(err) {
 			d.say("%s %s not loaded: %s", d.colour.Red("✗"), f.Path, reply.OneLine(err))
 		}

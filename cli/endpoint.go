@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -139,7 +140,7 @@ func parseEndpoint(s string) (endpoint, error) {
 		if network, _ := respclient.Network(s); network == "tcp" && strings.Contains(s, "@") {
 			return endpoint{}, errors.New("credentials need a URL: redis://user:password@host:port") // errors would show s
 		}
-		return endpoint{addr: s, db: allDatabases}, nil
+		return endpoint{addr: bracketIPv6(s), db: allDatabases}, nil
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" {
@@ -159,6 +160,15 @@ func parseEndpoint(s string) (endpoint, error) {
 	return e, nil
 }
 
+// bracketIPv6 turns ::1:7000, as INFO and `evald cluster status` print an address, into [::1]:7000. Any other text stays as it is.
+func bracketIPv6(addr string) string {
+	colon := max(0, strings.LastIndexByte(addr, ':'))
+	if ip, err := netip.ParseAddr(addr[:colon]); err != nil || !ip.Is6() {
+		return addr
+	}
+	return "[" + addr[:colon] + "]" + addr[colon:]
+}
+
 // dial connects and logs in. The connection closes when ctx ends.
 func (e endpoint) dial(ctx context.Context) (*respclient.Client, error) {
 	return remote.Dial(e.openNode).Client(ctx, e.addr)
@@ -174,6 +184,10 @@ func (e endpoint) open(ctx context.Context) (net.Conn, error) {
 	if err := e.logIn(respclient.New(conn)); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("log in to %s: %w", e.addr, err)
+	}
+	if err := remote.SeeRaft(respclient.New(conn)); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("connect to %s: %w", e.addr, err)
 	}
 	return conn, nil
 }

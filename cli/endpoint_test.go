@@ -11,6 +11,10 @@ func TestParseEndpoint(t *testing.T) {
 	for text, want := range map[string]endpoint{
 		"localhost:7000":               {addr: "localhost:7000", db: allDatabases},
 		"/run/redis.sock":              {addr: "/run/redis.sock", db: allDatabases},
+		"::1:7000":                     {addr: "[::1]:7000", db: allDatabases},
+		"fe80::1%eth0:7000":            {addr: "[fe80::1%eth0]:7000", db: allDatabases},
+		"2001:db8::5":                  {addr: "2001:db8::5", db: allDatabases},
+		"unix:a:1":                     {addr: "unix:a:1", db: allDatabases},
 		"redis://h":                    {addr: "h:6379", db: allDatabases},
 		"redis://h:/":                  {addr: "h:6379", db: allDatabases},
 		"redis://h:1/2":                {addr: "h:1", db: 2},

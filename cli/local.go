@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/tidwall/resp"
 
@@ -32,6 +33,10 @@ type LocalOptions struct {
 
 	// CallbackFailed hears of the failures of callbacks that no client gets as a reply; nil: nobody does.
 	CallbackFailed func(name, key, message string)
+	// OwnerNeeds is server.Options.OwnerNeeds.
+	OwnerNeeds func(library string, rules []string)
+	// Time, if not zero, is where the clock stands until DEBUG CLOCK moves it. Random commands then have a fixed seed.
+	Time time.Time
 }
 
 // LocalServer is a server in this process. It keeps its data in memory.
@@ -48,6 +53,9 @@ type testServer struct {
 	covered  coverage // nil: nobody wants to know
 	server   LocalServer
 	findings []project.Finding // why libraries were not loaded by the last start
+
+	owners     []string                             // the values of --owner
+	ownerNeeds func(library string, rules []string) // may be nil
 
 	mu       sync.Mutex
 	failures []luatest.CallbackFailure // distinct ones
@@ -85,7 +93,7 @@ func (s *testServer) Renew(context.Context) error {
 		return err
 	}
 	server, err := s.app.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"},
-		CallbackFailed: s.callbackFailed})
+		CallbackFailed: s.callbackFailed, OwnerNeeds: s.ownerNeeds})
 	if err != nil {
 		return err
 	}
@@ -93,12 +101,14 @@ func (s *testServer) Renew(context.Context) error {
 	c := respclient.New(server.Dial())
 	defer c.Close()
 	if s.covered != nil {
-		if _, err := c.Do("SCRIPT", "COVERAGE", "ON"); err != nil {
+		if _, err := c.Do("SCRIPT", "COVERAGE", "STATEMENTS"); err != nil {
 			return err
 		}
 	}
-	s.findings, err = loadProject(c, s.project)
-	return err
+	if s.findings, err = loadProject(c, s.project); err != nil || len(s.findings) > 0 {
+		return err
+	}
+	return setOwners(c, s.owners)
 }
 
 // Close stops the server. What it knows of the coverage is kept.

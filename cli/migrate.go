@@ -53,7 +53,7 @@ func (a *App) migrateCommand() *cli.Command {
 }
 
 func (a *App) migrate(c *cli.Context) error {
-	m := migrate.Migration{LinkAddr: c.String("link-addr"), Out: harmlessWriter{a.Out}, CheckOnly: c.Bool("check"),
+	m := migrate.Migration{LinkAddr: bracketIPv6(c.String("link-addr")), Out: harmlessWriter{a.Out}, CheckOnly: c.Bool("check"),
 		Replace: c.Bool("replace"), Force: c.Bool("force"), NoVerify: c.Bool("no-verify"), Back: c.Bool("back"),
 		Cutover: c.Bool("cutover") || c.Bool("back"), MaxPause: c.Duration("max-pause"), Timeout: c.Duration("timeout")}
 	ends, err := a.servers(c, c.String("to"), c.String("from"))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/lua/statements"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -61,7 +62,7 @@ func (a *App) profile(c *cli.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	source, servers, err := startProfile(ctx, servers, code.id)
+	source, servers, err := code.start(ctx, servers)
 	if err == nil {
 		fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
 		ctxtime.Sleep(c.Context, c.Duration("for"))
@@ -82,19 +83,23 @@ func (a *App) profile(c *cli.Context, name string) error {
 
 var errNoSuchCode = errors.New("the server has no function, command or script")
 
-// startProfile returns the servers on which the profile runs, also after an error. Only some shards may have a script.
-func startProfile(ctx context.Context, servers []endpoint, name string) (source string, started []endpoint, err error) {
+// start returns the servers on which the profile runs, also after an error. Only some shards may have a script.
+func (p *profiled) start(ctx context.Context, servers []endpoint) (source string, started []endpoint, err error) {
+	name := p.id
 	for _, e := range servers {
 		conn, err := e.dial(ctx)
 		if err != nil {
 			return "", started, err
 		}
+		before := p.rows
 		code, err := profiledSource(conn, name)
 		if err == nil {
-			_, err = conn.Do("SCRIPT", "PROFILE", name, "ON")
+			err = p.switchOn(conn, code)
 		}
 		conn.Close()
-		if err == nil {
+		if err == nil && started != nil && p.rows != before {
+			return "", append(started, e), errors.New("the shards number this script differently: finish their upgrade first")
+		} else if err == nil {
 			source, started = code, append(started, e)
 		} else if err != errNoSuchCode {
 			return "", started, err
@@ -104,6 +109,19 @@ func startProfile(ctx context.Context, servers []endpoint, name string) (source 
 		err = fmt.Errorf("%w %s", errNoSuchCode, name)
 	}
 	return source, started, err
+}
+
+// switchOn starts the profile on a server, by statement for a one-line script. Servers up to 0.5.0 can count only lines.
+func (p *profiled) switchOn(conn *respclient.Client, source string) error {
+	p.rows = ""
+	if statements.Split(source) != source {
+		if v, err := conn.Do("SCRIPT", "PROFILE", p.id, "STATEMENTS"); err == nil {
+			p.rows = v.String()
+			return nil
+		}
+	}
+	_, err := conn.Do("SCRIPT", "PROFILE", p.id, "ON")
+	return err
 }
 
 // profiledSource returns the source in which the lines of the profile are counted.
@@ -164,7 +182,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 	fmt.Fprintf(w, "%s: %d calls, of which %d were measured: %.1f us each\n\n", name, runs, measured, total/float64(measured))
 	fmt.Fprintf(w, "%6s %9s %10s %10s\n", "share", "us/call", "runs/call", "cmds/call")
 	undercounted := float64(uncounted) > total/20
-	skipped, file := false, source.own
+	skipped, file, width := false, source.own, max(5, len(source.number(len(source.lines))))
 	for i, text := range source.lines {
 		n := i + 1
 		at := source.origins.At(n)
@@ -191,7 +209,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 			share, each := 100*l.usec/max(total, 1e-9), l.usec/float64(measured)
 			figures = fmt.Sprintf("%5.1f%% %9.2f %10s %10s", share, each, count, perCall(l.calls, measured))
 		}
-		fmt.Fprintf(w, "%s %5d  %s\n", figures, at.Line, strings.TrimRight(reply.Harmless(text), "\r"))
+		fmt.Fprintf(w, "%s %*s  %s\n", figures, width, source.number(n), strings.TrimRight(reply.Harmless(text), "\r"))
 	}
 	if undercounted {
 		fmt.Fprintf(w, "\nLines are counted only in a call's first millisecond, and %.0f%% of the time came after that. So the runs are\n"+

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/internal/lua/statements"
 	"github.com/evald/evald/project"
 )
 
@@ -21,6 +21,7 @@ type profiled struct {
 	id       string // what the server calls it
 	file     string // the path of the script if the user has given that, or else its name
 	original string // the flattened file that the server's script is a copy of; "" if there is none
+	rows     string // the server's listing of a one-line script; "" for other code
 }
 
 // cachedScript is an entry of SCRIPT LIST.
@@ -36,7 +37,7 @@ func findProfiled(ctx context.Context, servers []endpoint, name string) (profile
 	var cached []cachedScript
 	meant := map[string]bool{}
 	for _, e := range servers {
-		list, _ := e.do(ctx, "SCRIPT", "LIST") // startProfile reports a server that cannot profile
+		list, _ := e.do(ctx, "SCRIPT", "LIST") // start reports a server that cannot profile
 		for _, entry := range list.Array() {
 			f := respclient.Fields(entry)
 			cached = append(cached, cachedScript{f["sha1"].String(), f["name"].String(), f["last_use"].Integer(), f["deployed"].Integer(), e})
@@ -110,11 +111,17 @@ func (s cachedScript) source(ctx context.Context) string {
 type listing struct {
 	lines   []string
 	origins luasource.Map
-	name    string // of the code's own file
-	own     string // the file that needs no heading at the start: name, unless there are others
+	starts  []statements.Position // of the lines, if they are the statements of a one-line script
+	name    string                // of the code's own file
+	own     string                // the file that needs no heading at the start: name, unless there are others
 }
 
 func (p profiled) listing(source string) listing {
+	if p.rows != "" {
+		l := profiled{file: p.file}.listing(p.rows)
+		l.starts = statements.Positions(source, p.rows)
+		return l
+	}
 	l := listing{lines: strings.Split(strings.TrimRight(source, "\n"), "\n"), name: p.file, own: p.file,
 		origins: luasource.MapThrough(source, cmp.Or(p.original, source))}
 	if luasource.MapOf(cmp.Or(p.original, source)) != nil {
@@ -134,11 +141,19 @@ func (l listing) file(at luasource.Place) string {
 	return at.File
 }
 
+// number returns "12" for a line of the server's source, or "1:40" for a statement.
+func (l listing) number(n int) string {
+	if l.starts != nil {
+		return l.starts[n-1].String()
+	}
+	return fmt.Sprint(l.origins.At(n).Line)
+}
+
 // place returns "12" or "includes/keys.lua:12" for a line of the server's source.
 func (l listing) place(n int) string {
 	at := l.origins.At(n)
 	if at.File == "" {
-		return strconv.Itoa(at.Line)
+		return l.number(n)
 	}
-	return l.file(at) + ":" + strconv.Itoa(at.Line)
+	return l.file(at) + ":" + l.number(n)
 }

@@ -18,7 +18,7 @@ import (
 func (a *App) scriptsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "scripts",
-		Usage: "list, show or load the pattern library and the recipes",
+		Usage: "list, show or load the pattern library and the recipes, or dump a server's scripts",
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return refuseUnknown(c)
@@ -78,6 +78,7 @@ func (a *App) scriptsCommand() *cli.Command {
 					return loadScripts(c, e, a.Out)
 				},
 			},
+			a.scriptsDumpCommand(),
 		},
 	}
 }

@@ -150,7 +150,7 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 		return ""
 	}
 	o.Addr, o.Dir = given("addr", "port", "bind"), given("dir", "dir")
-	o.Shards, o.Join, o.ResetShard = c.Int("shards"), c.String("join"), c.Int("reset-shard")
+	o.Shards, o.Join, o.ResetShard = c.Int("shards"), bracketIPv6(c.String("join")), c.Int("reset-shard")
 	if c.IsSet("shards") && (o.Shards < 1 || o.Shards > maxShards) {
 		return o, fmt.Errorf("--shards is %d, want 1 to %d", o.Shards, maxShards)
 	}
@@ -164,6 +164,11 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 		return o, errors.New("--rejoin needs --cluster")
 	}
 	if o.Cluster != "" {
+		nodes := strings.Split(o.Cluster, ",")
+		for i, node := range nodes {
+			nodes[i] = bracketIPv6(strings.TrimSpace(node))
+		}
+		o.Cluster = strings.Join(nodes, ",")
 		if !c.IsSet("addr") { // the list has it
 			o.Addr = ""
 		}

@@ -42,6 +42,11 @@ func (a *App) testCommand() *cli.Command {
 			&cli.StringFlag{Name: "run", Usage: "run only the tests whose name matches `REGEXP`"},
 			&cli.BoolFlag{Name: "watch", Usage: "rerun the tests when a file is saved"},
 			&cli.BoolFlag{Name: "coverage", Usage: "report line coverage"},
+			&cli.BoolFlag{Name: "probe", Usage: "repeat script calls with keys missing, twice, and with large collections"},
+			&cli.BoolFlag{Name: "github", Usage: "also print GitHub Actions annotations"},
+			&cli.BoolFlag{Name: "permissions", Usage: "print the ACL rules that each library's owner needs for the tests"},
+			&cli.GenericFlag{Name: "owner", Value: new(ownerRules),
+				Usage: "give the owner of all libraries, or of one, only these ACL rules: `[LIBRARY=]RULES`"},
 			&cli.StringFlag{Name: "lcov", Usage: "write LCOV coverage to `FILE`"},
 			&cli.StringFlag{Name: "junit", Usage: "write JUnit XML results to `FILE`"},
 			&cli.StringFlag{Name: "redis", Usage: "run the tests on this server, which must be empty: " + addressForms},
@@ -69,12 +74,18 @@ type testRun struct {
 	redis       *endpoint // nil: a server of their own
 	coverage    bool
 	lcov, junit string
+	permissions bool
+	probe       bool
+	github      bool
+	owners      []string
 }
 
 // testRun reads the command line.
 func (a *App) testRun(c *cli.Context) (*testRun, error) {
 	t := &testRun{app: a, dir: ".", coverage: c.Bool("coverage"), lcov: c.String("lcov"), junit: c.String("junit")}
 	t.options.Timeout = c.Duration("timeout")
+	t.permissions, t.owners = c.Bool("permissions"), *c.Generic("owner").(*ownerRules)
+	t.probe, t.github = c.Bool("probe"), c.Bool("github")
 	if c.NArg() > 1 {
 		return nil, fmt.Errorf("test takes one directory or file")
 	}
@@ -98,6 +109,12 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 	if c.String("redis") != "" {
 		if t.coverage || t.lcov != "" {
 			return nil, errors.New("--redis cannot be combined with --coverage: coverage requires the built-in server")
+		}
+		if t.permissions || len(t.owners) > 0 {
+			return nil, errors.New("--redis cannot be combined with --permissions or --owner: they require the built-in server")
+		}
+		if t.probe {
+			return nil, errors.New("--redis cannot be combined with --probe: it requires the built-in server")
 		}
 		e, err := a.server(c, "redis")
 		if err != nil {
@@ -127,8 +144,9 @@ func (t *testRun) runProject(ctx context.Context, p *project.Project) error {
 	if len(tests) == 0 {
 		return exitCode{testsBroken, fmt.Errorf("no tests in %s: test file names end in %s", filepath.Join(t.dir, t.file), project.TestSuffix)}
 	}
-	r := &report{w: t.app.Out, colour: project.Colour(isTerminal(t.app.Out)), project: p, single: len(tests) == 1}
-	if err := t.on(ctx, p, tests, r); err != nil {
+	r := &report{w: t.app.Out, colour: project.Colour(isTerminal(t.app.Out)), project: p, single: len(tests) == 1, github: t.github}
+	needs := &ownerNeeds{rules: map[string]map[string]bool{}}
+	if err := t.on(ctx, p, tests, r, needs); err != nil {
 		return exitCode{testsBroken, err}
 	}
 	if len(r.results) == 0 {
@@ -141,6 +159,9 @@ func (t *testRun) runProject(ctx context.Context, p *project.Project) error {
 		r.coverage(r.covered)
 	}
 	r.end(time.Since(start))
+	if t.permissions {
+		needs.write(t.app.Out)
+	}
 	if t.lcov != "" {
 		if err := r.covered.writeLCOV(t.lcov, t.dir); err != nil {
 			return exitCode{testsBroken, err}
@@ -158,7 +179,7 @@ func (t *testRun) runProject(ctx context.Context, p *project.Project) error {
 }
 
 // on runs tests on the server that they are for.
-func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.File, r *report) (err error) {
+func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.File, r *report, needs *ownerNeeds) (err error) {
 	var server luatest.Server
 	var findings []project.Finding
 	if t.redis != nil {
@@ -172,13 +193,16 @@ func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.Fi
 		defer func() { err = errors.Join(err, s.leave(context.WithoutCancel(ctx))) }()
 		server = s
 	} else {
-		s := &testServer{app: t.app, project: p}
+		s := &testServer{app: t.app, project: p, owners: t.owners}
+		if t.permissions {
+			s.ownerNeeds = needs.add
+		}
 		if t.coverage || t.lcov != "" {
 			r.covered = coverage{}
 			s.covered = r.covered
 		}
 		if err := s.Renew(ctx); err != nil {
-			return err
+			return errors.Join(err, s.Close())
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()
 		server, findings = s, s.findings
@@ -189,6 +213,10 @@ func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.Fi
 	}
 	o := t.options
 	o.Tests, o.Done, o.Print = tests, r.done, r.print
+	if t.probe {
+		o.Probes = &luatest.Probes{Start: t.app.scratchServer}
+		defer r.probes(o.Probes)
+	}
 	return luatest.Run(ctx, server, p, o)
 }
 

@@ -22,6 +22,7 @@ type report struct {
 	project *project.Project
 	single  bool // there is one file: each of its tests gets a line
 	quiet   bool // only failures get lines
+	github  bool // findings also get annotations
 	covered coverage
 	spaced  bool // the last line is empty
 
@@ -36,6 +37,7 @@ const slowTest = 100 * time.Millisecond
 // refused prints why the server has not taken some libraries.
 func (r *report) refused(findings []project.Finding) {
 	for _, f := range findings {
+		r.annotate("load", f)
 		r.place(r.w, f)
 		fmt.Fprintln(r.w)
 	}
@@ -97,6 +99,7 @@ func (r *report) fail(t luatest.Result) {
 	if name == "" {
 		name = "the file failed to load"
 	}
+	r.annotateFailure(name, t.Failure)
 	if !r.single {
 		name = t.File + ": " + name
 	}
@@ -118,6 +121,24 @@ func (r *report) fail(t luatest.Result) {
 	}
 	fmt.Fprintln(r.w)
 	r.spaced = true
+}
+
+func (r *report) annotateFailure(test string, failure *luatest.Failure) {
+	f := failure.Finding
+	if failure.Wanted != "" {
+		f.Text = "got " + failure.Got + "\nwanted " + failure.Wanted
+	}
+	r.annotate(test, f)
+	if failure.Cause != nil {
+		r.annotate(test, *failure.Cause)
+	}
+}
+
+func (r *report) annotate(title string, f project.Finding) {
+	if r.github {
+		f.File = r.path(f.File)
+		annotate(r.w, title, f)
+	}
 }
 
 func (r *report) place(w io.Writer, f project.Finding) {

@@ -39,7 +39,7 @@ func (a *App) typesCommand() *cli.Command {
 		Usage:     "write editor type stubs for redis.call, cjson and a directory's libraries",
 		ArgsUsage: "[DIR]",
 		Description: "The stubs are for the Lua language server, which VS Code, Neovim and others use. Run the command again\n" +
-			"when a library's exports change.",
+			"when a library's exports or the included files change.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return errors.New("types takes one directory")
@@ -82,7 +82,13 @@ func (a *App) writeTypes(dir string) error {
 
 // describe writes the descriptions into a folder.
 func (a *App) describe(p *project.Project, folder string) error {
-	for name, text := range types.Files(a.Commands(), required(p.Libraries)) {
+	var sources []string
+	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
+		sources = append(sources, f.Source)
+	}
+	files := types.Files(a.Commands(), required(p.Libraries))
+	files["includes.lua"] = types.Includes(sources)
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644); err != nil {
 			return err
 		}

@@ -24,7 +24,10 @@ func TestTZDataLoadOnAnOldServer(t *testing.T) {
 	go func() {
 		if c, err := ln.Accept(); err == nil {
 			defer c.Close()
-			resp.NewReader(c).ReadValue()
+			in := resp.NewReader(c)
+			in.ReadValue()
+			c.Write([]byte("*2\r\n+mode\r\n+standalone\r\n")) // HELLO
+			in.ReadValue()
 			c.Write([]byte("-ERR unknown command 'TZDATA', with args beginning with: 'LOAD' '\x1f\x8b'\r\n"))
 		}
 	}()

@@ -55,6 +55,7 @@ func (f Finding) Write(w io.Writer, source string, colour Colour) {
 		return
 	}
 	line := strings.TrimRight(lines[f.Line-1], "\r")
+	line, f.Column = excerpt(line, f.Column)
 	fmt.Fprintf(w, "%s %s\n", colour.Dim(fmt.Sprintf("%5d |", f.Line)), strings.ReplaceAll(line, "\t", "    "))
 	if f.Column < 1 || f.Column > len(line)+1 {
 		return
@@ -63,6 +64,22 @@ func (f Finding) Write(w io.Writer, source string, colour Colour) {
 	width := max(1, len(word.FindString(marked)))
 	indent := utf8.RuneCountInString(before) + 3*strings.Count(before, "\t")
 	fmt.Fprintf(w, "%s %s%s\n", colour.Dim("      |"), strings.Repeat(" ", indent), paint(strings.Repeat("^", width)))
+}
+
+// excerpt cuts a long line down to the part around a column, and returns the column in that part.
+func excerpt(line string, column int) (string, int) {
+	const long, before, after = 200, 40, 80 // bytes
+	if len(line) <= long || column < 1 || column > len(line)+1 {
+		return line, column
+	}
+	head, tail := line[:column-1], line[column-1:]
+	if len(head) > before {
+		head = "..." + strings.ToValidUTF8(head[len(head)-before:], "")
+	}
+	if len(tail) > after {
+		tail = strings.ToValidUTF8(tail[:after], "") + "..."
+	}
+	return head + tail, len(head) + 1
 }
 
 // word is what the carets underline.

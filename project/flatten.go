@@ -14,10 +14,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/internal/lua/projectfile"
 )
 
 // loader flattens the files of one project.
@@ -28,20 +28,28 @@ type loader struct {
 	included map[string]string // the text of each file that was inserted, by path
 }
 
-// newLoader reads the prelude's path from the settings. The commands that use the other settings validate those.
-func newLoader(dir string, fsys fs.FS) (*loader, error) {
-	l := &loader{dir: dir, fsys: fsys, included: map[string]string{}}
+// readPrelude returns the prelude's path from the settings, or "". Settings that name none must be well-formed, because a mistake may
+// hide it. The commands that use the other settings validate those.
+func readPrelude(dir string, fsys fs.FS) (string, error) {
+	if _, onDisk := fsys.(confined); onDisk {
+		fsys = os.DirFS(dir) // unlike an included file, the settings may be a link that leads out of the project
+	}
 	data, err := fs.ReadFile(fsys, SettingsFile)
-	text, _ := textfile.Decode(data)
-	if err != nil || !strings.Contains(text, `"prelude"`) {
-		return l, nil
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	var text string
+	if err == nil {
+		text, err = textfile.Decode(data)
 	}
 	var settings struct{ Prelude string }
-	if err := json.Unmarshal([]byte(text), &settings); err != nil {
-		return l, fmt.Errorf("%s: cannot read the prelude's path: %w", filepath.Join(dir, SettingsFile), err)
+	if err == nil && (json.Unmarshal([]byte(text), &settings) != nil || settings.Prelude == "") {
+		err = new(projectfile.Settings).Decode([]byte(text))
 	}
-	l.prelude = settings.Prelude
-	return l, nil
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", filepath.Join(dir, SettingsFile), err)
+	}
+	return settings.Prelude, nil
 }
 
 func (l *loader) read(name string) (string, error) {
@@ -63,13 +71,25 @@ func (l *loader) read(name string) (string, error) {
 	return text, err
 }
 
+// isScript reports whether a file is neither a test nor a library.
+func (f File) isScript() bool { return !IsTest(f.Path) && LibraryName(textfile.ToLF(f.Source)) == "" }
+
+var sha1Suffix = regexp.MustCompile(`_([0-9a-f]{8,40})\.lua$`)
+
+// isVerbatim reports whether a file's name ends in the beginning of its own SHA1. evald scripts dump has written it, so it is a
+// complete script, even if the application has left include directives in it.
+func (f File) isVerbatim() bool {
+	m := sha1Suffix.FindStringSubmatch(f.Path)
+	return m != nil && m[1] == f.SHA1()[:len(m[1])]
+}
+
 // flatten returns a file with its includes inserted. A file without any stays as it is, and keeps its SHA1.
 func (l *loader) flatten(f File, withPrelude bool) (File, error) {
 	text, prelude := textfile.ToLF(f.Source), ""
-	if withPrelude && !IsTest(f.Path) && LibraryName(text) == "" {
+	if withPrelude && f.isScript() {
 		prelude = l.prelude
 	}
-	if prelude == "" && !luasource.HasIncludes(text) {
+	if prelude == "" && !luasource.HasIncludes(text) || f.isVerbatim() {
 		return f, nil
 	}
 	flat, err := luasource.Flatten(f.Path, text, prelude, l.read)
@@ -86,8 +106,12 @@ func (l *loader) flatten(f File, withPrelude bool) (File, error) {
 
 // addAll flattens the files and adds those that are not part of another. After an error it still adds the others.
 func (p *Project) addAll(files []File, fsys fs.FS) error {
-	l, err := newLoader(p.Dir, fsys)
-	if err == nil && l.prelude != "" { // so that it is known as included, and fails only once
+	prelude, err := readPrelude(p.Dir, fsys)
+	if !slices.ContainsFunc(files, File.isScript) {
+		err = nil // nothing here gets the prelude
+	}
+	l := &loader{dir: p.Dir, fsys: fsys, prelude: prelude, included: map[string]string{}}
+	if l.prelude != "" { // so that it is known as included, and fails only once
 		_, err = l.flatten(File{Path: SettingsFile, Source: "\n"}, true)
 	}
 	failures := []error{err}
@@ -102,7 +126,7 @@ func (p *Project) addAll(files []File, fsys fs.FS) error {
 		if l.isIncluded(f.Path) {
 			continue
 		}
-		if errs[i] == nil {
+		if errs[i] == nil && !f.isVerbatim() {
 			errs[i] = f.checkKind(filepath.Join(p.Dir, f.Path))
 		}
 		if errs[i] != nil && !slices.ContainsFunc(failures, func(e error) bool { return fmt.Sprint(e) == errs[i].Error() }) {

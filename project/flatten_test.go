@@ -1,6 +1,7 @@
 package project_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,11 +53,57 @@ func TestBrokenIncludes(t *testing.T) {
 	for want, files := range map[string]map[string]string{
 		"circular include":        {"a.lua": "-- include: b.lua", "b.lua": "-- include: a.lua"},
 		"prelude: cannot include": {"a.lua": "return 1", project.SettingsFile: `{"prelude": "gone.lua"}`},
-		"prelude's path":          {"a.lua": "return 1", project.SettingsFile: `{"prelude": 5}`},
+		"number in prelude":       {"a.lua": "return 1", project.SettingsFile: `{"prelude": 5}`},
 		"it has tests":            {"a.lua": "-- include: a_test.lua", "a_test.lua": ""},
 	} {
 		if _, err := project.Read(folder(t, files)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
+	}
+}
+
+// No script is read without its prelude because of a mistake in the settings.
+func TestMalformedSettings(t *testing.T) {
+	for text, want := range map[string]string{
+		`{prelude: "p.lua"}`:                "line 1",
+		`{'prelude': 'p.lua'}`:              "line 1",
+		`{“prelude”: “p.lua”}`:              "line 1",
+		"{\n\"prelude\": \"p.lua\",\n}":     "line 2: JSON allows no trailing comma",
+		`{"prelud": "p.lua"}`:               `unknown field "prelud"`,
+		`{"scripts": {"prelude": "p.lua"}}`: `unknown field "scripts"`,
+		`{"prel`:                            "line 1",
+		"":                                  "want one JSON object",
+		"\xff\xfe{":                         "UTF-16",
+	} {
+		dir := folder(t, map[string]string{"a.lua": "return x", "p.lua": "local x = 1", project.SettingsFile: text})
+		_, inDir := project.Read(dir)
+		_, inFS := project.ReadFS(os.DirFS(dir))
+		_, alone := project.ReadSource(filepath.Join(dir, "a.lua"))
+		for _, err := range []error{inDir, inFS, alone} {
+			if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), project.SettingsFile) {
+				t.Errorf("settings %q: got %v, want the file's name and %q", text, err, want)
+			}
+		}
+		library := map[string]string{"a.lua": "#!lua name=a\n", "a_test.lua": "", project.SettingsFile: text}
+		if _, err := project.Read(folder(t, library)); err != nil {
+			t.Errorf("settings %q: got %v for a project without scripts, which needs no prelude", text, err)
+		}
+	}
+}
+
+func TestPreludeIsFound(t *testing.T) {
+	for _, text := range []string{`{"Prelude": "p.lua"}`, `{"\u0070relude": "p.lua"}`, `{"prelude": "p.lua", "comment": ""}`} {
+		dir := folder(t, map[string]string{"a.lua": "return x", "p.lua": "local x = 1", project.SettingsFile: text})
+		check := func(how string) {
+			if source, err := project.ReadSource(filepath.Join(dir, "a.lua")); err != nil || !strings.Contains(source, "local x = 1") {
+				t.Errorf("settings %s %s: got %q, %v, want the prelude", text, how, source, err)
+			}
+		}
+		check("in the project")
+		settings, shared := filepath.Join(dir, project.SettingsFile), filepath.Join(t.TempDir(), "shared.json")
+		if err := errors.Join(os.Rename(settings, shared), os.Symlink(shared, settings)); err != nil {
+			t.Fatal(err)
+		}
+		check("behind a link")
 	}
 }

@@ -50,7 +50,7 @@ type File struct {
 	label    string // see ScriptName
 }
 
-// Read reads a folder and those below it. Hidden folders and node_modules are left out. An error names the file.
+// Read reads a folder and those below it. Hidden folders, node_modules and excluded files are left out. An error names the file.
 // If only an include or the kind of a file is wrong, the project is returned too.
 func Read(dir string) (*Project, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
@@ -69,7 +69,7 @@ func Read(dir string) (*Project, error) {
 	return p, err
 }
 
-// ReadFS reads every Lua file of a file system as a project.
+// ReadFS reads every Lua file of a file system as a project, except those that its settings exclude.
 func ReadFS(fsys fs.FS) (*Project, error) {
 	files, err := readAll("", fsys, func(string) bool { return false })
 	if err != nil {
@@ -81,15 +81,19 @@ func ReadFS(fsys fs.FS) (*Project, error) {
 	return p, err
 }
 
-// readAll returns the Lua files, except those whose own or whose folder's name skip reports.
+// readAll returns the Lua files, except the excluded ones and those whose own or whose folder's name skip reports.
 func readAll(dir string, fsys fs.FS, skip func(name string) bool) (files []File, err error) {
+	excluded, err := readExclusions(dir, fsys)
+	if err != nil {
+		return nil, err
+	}
 	err = fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && skip(d.Name()):
+		case d.IsDir() && (skip(d.Name()) || excluded.has(name)):
 			return fs.SkipDir
-		case d.IsDir() || !IsLua(name) || skip(d.Name()):
+		case d.IsDir() || !IsLua(name) || skip(d.Name()) || excluded.has(name):
 			return nil
 		}
 		data, err := fs.ReadFile(fsys, name)

@@ -48,7 +48,7 @@ func (c *client) byName(ctx context.Context, words []string) ([]string, error) {
 	if !described(p) {
 		return nil, fmt.Errorf("the server has no function %s with a valid header, which named arguments need", words[1])
 	}
-	keys, args, err := p.BuildCall(c.KeyPrefix, values)
+	keys, args, err := p.CalledBy(c.session.User).BuildCall(c.KeyPrefix, values)
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,7 @@ func (g *guide) ask(ctx context.Context, s Server, limit time.Duration, args ...
 	if old == nil {
 		g.session = &session{Server: s, pushed: func(reply.Value) {}, warn: func(string) {}}
 	}
-	defer context.AfterFunc(ctx, g.session.close)() // a server that says nothing keeps nobody
+	defer g.session.closeWhenDone(ctx)() // a server that says nothing keeps nobody
 	var v reply.Value
 	var err error
 	if old == nil {

@@ -81,7 +81,7 @@ func (w *liveWatch) listen(ctx context.Context) error {
 			return err
 		}
 	}
-	defer context.AfterFunc(ctx, w.close)()
+	defer w.closeWhenDone(ctx)()
 	if err := w.send([]string{"SUBSCRIBE", w.channel}); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -114,6 +115,17 @@ func (s *session) close() {
 	}
 }
 
+// closeWhenDone closes the connection when ctx ends. stop waits for a pending close, which could otherwise hit the next connection.
+func (s *session) closeWhenDone(ctx context.Context) (stop func()) {
+	closed := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() { s.close(); close(closed) })
+	return func() {
+		if !cancel() {
+			<-closed
+		}
+	}
+}
+
 // drop closes the connection and forgets it.
 func (s *session) drop() {
 	s.close()
@@ -189,6 +201,9 @@ func (s *session) alive() bool {
 		s.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
 		_, err := s.in.Peek(1)
 		s.conn.SetReadDeadline(time.Time{})
+		if errors.Is(err, os.ErrDeadlineExceeded) && tcpconn.Readable(s.conn) {
+			continue // on a busy machine the deadline can pass before the read is even tried
+		}
 		if err != nil {
 			return errors.Is(err, os.ErrDeadlineExceeded)
 		}

@@ -9,7 +9,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/evald/evald/internal/base/tcpconn"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
@@ -240,4 +244,45 @@ func TestRedirectToIPv6(t *testing.T) {
 			t.Errorf("after %q: got %q, %v, want the owner's value", redirect, &out, err)
 		}
 	}
+}
+
+// lateConn is the connection of a process that loses the CPU right after it sets its first read deadline.
+type lateConn struct {
+	*net.TCPConn
+	stalled bool
+}
+
+func (c *lateConn) SetReadDeadline(at time.Time) error {
+	if !c.stalled {
+		c.stalled, at = true, time.Unix(1, 0)
+	}
+	return c.TCPConn.SetReadDeadline(at)
+}
+
+func TestAliveAfterAStall(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn := &lateConn{TCPConn: proctest.Dial(t, l.Addr().String()).Conn.(*net.TCPConn)}
+	server, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	messages := 0
+	s := &session{conn: conn, in: bufio.NewReader(conn), pushed: func(reply.Value) { messages++ }}
+	check := func(event string, want bool) {
+		t.Helper()
+		testwait.For(t, event, func() bool { return tcpconn.Readable(conn) })
+		conn.stalled = false
+		if got := s.alive(); got != want || messages != 1 {
+			t.Errorf("after %s: alive = %v with %d messages, want %v with 1", event, got, messages, want)
+		}
+	}
+	io.WriteString(server, ">1\r\n+news\r\n")
+	check("a message", true)
+	server.Close()
+	check("the end of the connection", false)
 }

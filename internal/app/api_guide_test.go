@@ -21,7 +21,8 @@ func TestAPIGuide(t *testing.T) {
 	}
 	example, _, _ := strings.Cut(string(page), "\n## Run as the owner")
 	dir, port := t.TempDir(), proctest.FreePort(t)
-	addr := proctest.Start(t, "evald", "--in-memory", "--set", "rest-port="+port)
+	addr := proctest.Start(t, "evald", "--in-memory", "--set", "rest-port="+port,
+		"--set", "rest-max-requests=64") // fits into a limit of 1,024 open files
 	local := strings.NewReplacer("127.0.0.1:6379", addr, "8079", port, "evald cli", "evald cli --no-raw --addr "+addr)
 	run := func(command, want string) {
 		t.Helper()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -54,7 +55,10 @@ func Main() {
 
 // local starts a server in this process that keeps its data in memory, for the tools of those who write functions.
 func local(o cli.LocalOptions) (cli.LocalServer, error) {
-	options := server.Options{Addr: o.Addr, Config: o.Config, Log: o.Log, ScriptFailed: o.Failed, Guest: true}
+	options := server.Options{Addr: o.Addr, Config: o.Config, Log: o.Log, ScriptFailed: o.Failed, OwnerNeeds: o.OwnerNeeds, Guest: true}
+	if !o.Time.IsZero() {
+		options.Clock, options.Random = o.Time.UnixMicro, rand.NewPCG(1, 1).Uint64
+	}
 	if o.CallbackFailed != nil {
 		options.CallbackFailed = func(f server.CallbackFailure) { o.CallbackFailed(f.Name, f.Key, f.Error) }
 	}

@@ -5,21 +5,30 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"evald": Main})
+	testscript.Main(m, map[string]func(){"evald": patientMain})
+}
+
+// patientMain is Main with a timeout for each Lua test that only guards against a hang.
+func patientMain() {
+	if len(os.Args) > 1 && os.Args[1] == "test" && !slices.Contains(os.Args, "--timeout") {
+		os.Args = slices.Insert(os.Args, 2, "--timeout", testwait.Timeout.String())
+	}
+	Main()
 }
 
 // TestProgram runs testdata/*.txt with free addresses, $ADDR to $ADDR3, $BUS and $BUS2, and certificates in $CERTS. The
@@ -64,28 +73,22 @@ func hangup(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: hangup FILE, while one process runs in the background")
 	}
 	ts.Check(ts.BackgroundCmds()[0].Process.Signal(syscall.SIGHUP))
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for deadline := time.After(20 * time.Second); ; {
+	for range testwait.Polls() {
 		if _, err := os.Stat(ts.MkAbs(args[0])); err == nil {
 			return
 		}
-		select {
-		case <-poll.C:
-		case <-deadline:
-			ts.Fatalf("there is no %s", args[0])
-		}
 	}
+	ts.Fatalf("there is no %s", args[0])
 }
 
 func ready(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: ready ADDR")
 	}
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for deadline := time.After(20 * time.Second); ; {
-		c, err := respclient.Dial(context.Background(), args[0])
+	var err error
+	for range testwait.Polls() {
+		var c *respclient.Client
+		c, err = respclient.Dial(context.Background(), args[0])
 		if err == nil {
 			_, err = c.Do("PING")
 			c.Close()
@@ -93,10 +96,6 @@ func ready(ts *testscript.TestScript, neg bool, args []string) {
 		if err == nil {
 			return
 		}
-		select {
-		case <-poll.C:
-		case <-deadline:
-			ts.Fatalf("no answer from %s: %v", args[0], err)
-		}
 	}
+	ts.Fatalf("no answer from %s: %v", args[0], err)
 }

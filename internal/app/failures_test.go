@@ -62,6 +62,18 @@ func TestLuaTestShowsFailures(t *testing.T) {
 		"reply in a helper":     {"local function h() redis.call('NO') end\nh()\nredis.call('PING')", "a_test.lua:3:1: called from here"},
 		"error in a helper":     {"local function h() error('x') end\nh()", "a_test.lua:2:1: x|a_test.lua:3:1: called from here"},
 
+		"trailing null": {"redis.call('SET', 'a', 'job') expect(redis.call('MGET', 'a', 'b')).equals({'job'})", `got {"job", nil}`},
+		"only nulls":    {"expect(redis.call('MGET', 'a', 'b')).equals({})", "got {nil, nil}"},
+		"too few nulls": {"expect(redis.call('MGET', 'a', 'b')).equals({nil})", "got {nil, nil}"},
+		"nested null":   {"expect(redis.call('EVAL', 'return {{1, false}}', 0)).equals({{1}})", "got {{1, nil}}"},
+		"missing null":  {"expect(redis.call('EVAL', 'return {1}', 0)).equals({1, false})", "wanted {1, nil}"},
+		"spelled nulls": {`local reply = redis.call('EVAL', 'return {1, false, 3, false}', 0)
+			expect(reply).equals({1, false, 3, false})
+			expect(reply).equals({1, nil, 3, nil})
+			expect(reply).equals({1, nil, 3, redis.call('GET', 'missing')})
+			expect(reply).equals({[1] = 1, [3] = 3, [4] = false})
+			expect(redis.call('HGETALL', 'missing')).equals({field = false})`, ""},
+
 		"call in an argument":  {"expect('PONG').equals(redis.call('PING'))", ""},
 		"error in an argument": {"expect(nil).equals(redis.call('NO'))", "unknown command"},
 		"lone expect":          {"expect(1)\nexpect(2).equals(2)", "a_test.lua:2:1: expect(...) alone"},

@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // program is a running evald whose output is read line by line.
@@ -87,7 +88,8 @@ func (p *program) until(text string) (lines []string) {
 			} else if ok {
 				continue
 			}
-		case <-time.After(time.Minute):
+		case <-time.After(testwait.Timeout):
+			lines = append(lines, "(timed out)")
 		}
 		p.t.Fatalf("evald does not say %q, but\n%s", text, strings.Join(lines, "\n"))
 	}

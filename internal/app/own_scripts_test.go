@@ -24,7 +24,7 @@ func wantEvald(t *testing.T, want string, args ...string) {
 }
 
 func TestRecipesOnEvald(t *testing.T) {
-	wantEvald(t, " 100% of 41 lines\n\n8 passed in", "test", "--coverage", "../../scripts/recipes")
+	wantEvald(t, " 100% of 46 lines\n\n8 passed in", "test", "--coverage", "../../scripts/recipes")
 	wantEvald(t, "no problems", "check", "--strict", "--redis", "../../scripts/recipes")
 	wantEvald(t, "recipes/token_bucket ", "scripts")
 	wantEvald(t, "-- Releases a lock", "scripts", "show", "recipes/lock_release")
@@ -46,8 +46,9 @@ func TestBringYourScripts(t *testing.T) {
 	}
 	dir, addr := t.TempDir(), proctest.FreeAddr(t)
 	port := func(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
-	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), "--for 1s", "--for 1ms", "--against",
-		"--rounds 8 --threshold run=1000% --against") // timings are not tested
+	const compare = "bench --monitor traffic.log --dir lua --against old"
+	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), "--for 1s", "--for 1ms",
+		compare, compare+" --rounds 8 --requests 1000 --threshold run=1000%") // timings are not tested
 	save := func(name, text string) {
 		os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
@@ -74,7 +75,7 @@ func TestBringYourScripts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"1 passed", "99% interval", "1 commands to replay, 1 skipped", "script take is new", "dist/take.lua",
-		"name\ntake\n", "take was not called"} {
+		"name\ntake\n", "take was not called", "1 script, 0 new", "2 calls probed", "0 of 1 calls and"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the steps did not print %q:\n%s", want, &printed)
 		}

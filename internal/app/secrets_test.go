@@ -1,9 +1,13 @@
 package app
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
 )
 
 func TestHideSecrets(t *testing.T) {
@@ -36,6 +40,46 @@ func TestHideSecrets(t *testing.T) {
 		}
 		if !slices.Equal(own, strings.Fields(given)) {
 			t.Errorf("the program sees %q", own)
+		}
+	}
+}
+
+// shownByPS returns what ps shows of some arguments, separated by |.
+func shownByPS(given string) string {
+	args := strings.Split(strings.Clone(given), "|")
+	hideSecrets(args)
+	return strings.Join(args, "|")
+}
+
+func TestEverySecretParameterIsHidden(t *testing.T) {
+	secret := regexp.MustCompile(`(pass|password|auth|secret|token)$`)
+	for _, p := range config.New(engine.New(engine.Options{Random: func() uint64 { return 0 }})).All() {
+		if _, isText := p.Value.(config.Text); !isText || !p.Secret && !secret.MatchString(p.Name) {
+			continue
+		}
+		for name := range strings.FieldsSeq(p.Name + " " + p.Alias) {
+			for _, form := range []string{"--set|NAME=pw", "-set=NAME=pw", "--NAME|pw", "--NAME pw", "NAME\tpw", "cli|CONFIG|SET|NAME|pw"} {
+				given := strings.Replace(form, "NAME", name, 1)
+				if got, want := shownByPS(given), strings.Replace(given, "pw", "**", 1); got != want {
+					t.Errorf("ps shows %q, want %q", got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestPasswordsOfUsersAreHidden(t *testing.T) {
+	for given, want := range map[string]string{
+		"--user|ann|on|>pw|~*":          "--user|ann|on|***|~*",
+		"--user ann on >pw ~*":          "--user *************",
+		"--user|ann on >pw":             "--user|**********",
+		"--set|user=ann on '>p w'":      "--set|user=*************",
+		"cli|ACL|SETUSER|ann|<pw":       "cli|ACL|SETUSER|ann|***",
+		"cli|--user|ann|SET|k|<p>":      "cli|--user|ann|SET|k|<p>",
+		"cli|EVAL|return 2 >1|0|user=1": "cli|EVAL|return 2 >1|0|user=1",
+	} {
+		if got := shownByPS(given); got != want {
+			t.Errorf("ps shows %q, want %q", got, want)
 		}
 	}
 }

@@ -24,13 +24,15 @@ func (r *runner) openAPI() {
 		{Name: "print", Fn: r.print}})
 	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}})
 	redis := s.Register("redis", r.calls(func() *session { return r.main }))
-	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall, eval, start and watch")
+	r.words = r.only("expect(...) has equals, matches, between and fails")
+	r.clients = r.only("a user has call, fcall, eval, start, watch, subscribe, psubscribe and ssubscribe")
 	integers := s.OpenInt64()
 	s.SetField(redis, "int64", lua.TableValue(integers))
 	s.Protect(integers)
 	r.openExtras(redis)
 	clock.SetMetatable(r.only("clock has advance"))
-	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, start, watch, int64, date, crypto and base64"))
+	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, start, watch, subscribe, psubscribe, ssubscribe, " +
+		"int64, date, crypto and base64"))
 	s.Protect(clock)
 	s.Protect(redis)
 }
@@ -51,12 +53,16 @@ func (r *runner) calls(in func() *session) []lua.Function {
 	return []lua.Function{
 		{Name: "call", Fn: func(c *lua.Call) int { return r.call(c, in(), words(c, 1)) }},
 		{Name: "fcall", Fn: func(c *lua.Call) int {
-			return r.call(c, in(), r.withKeys(c, "FCALL", c.CheckString(1)))
+			r.inTest(c, "a server call")
+			return r.call(c, in(), in().permittedCall(r.withKeys(c, in(), "FCALL", c.CheckString(1))))
 		}},
 		{Name: "start", Fn: func(c *lua.Call) int { return r.start(c, in()) }},
 		{Name: "watch", Fn: func(c *lua.Call) int { return r.watch(c, in()) }},
+		{Name: "subscribe", Fn: func(c *lua.Call) int { return r.subscribe(c, in(), "subscribe") }},
+		{Name: "psubscribe", Fn: func(c *lua.Call) int { return r.subscribe(c, in(), "psubscribe") }},
+		{Name: "ssubscribe", Fn: func(c *lua.Call) int { return r.subscribe(c, in(), "ssubscribe") }},
 		{Name: "eval", Fn: func(c *lua.Call) int {
-			return r.call(c, in(), r.withKeys(c, "EVAL", r.script(c).Source))
+			return r.call(c, in(), r.withKeys(c, in(), "EVAL", r.script(c).Source))
 		}},
 	}
 }
@@ -122,10 +128,19 @@ func (r *runner) advanceClock(c *lua.Call) int {
 	return c.Return1(lua.Nil)
 }
 
-// user is user(rules): the calls of redis, as another user.
+// user is user(rules, name): the calls of redis, as another user.
 func (r *runner) user(c *lua.Call) int {
 	r.inTest(c, "user")
-	s, err := r.newUser(strings.Fields(c.CheckString(1)))
+	name := "test-user-" + strconv.Itoa(len(r.run.users)+1)
+	if !c.Arg(2).IsNil() {
+		name = strings.Clone(c.CheckString(2))
+		known, err := r.ask("ACL", "GETUSER", name)
+		r.end(c, err)
+		if name == "" || !known.IsNull() { // the test would reset that user, and delete it afterwards
+			c.ArgError(2, "want the name of a new user, got '"+name+"'")
+		}
+	}
+	s, err := r.newUser(name, strings.Fields(c.CheckString(1)))
 	r.end(c, err)
 	t := c.NewTable(0, 3)
 	for _, f := range r.calls(func() *session { return s }) {
@@ -182,11 +197,11 @@ func words(c *lua.Call, i int) []string {
 
 // withKeys makes a command of name, keys, arguments. Keys and arguments are a table each, or one string or number.
 // A single table may give them by name instead.
-func (r *runner) withKeys(c *lua.Call, command, code string) []string {
+func (r *runner) withKeys(c *lua.Call, s *session, command, code string) []string {
 	if c.N() > 3 {
 		c.Errorf("too many arguments: pass multiple keys or arguments as a table, {...}")
 	}
-	if words := r.byName(c, command, code); words != nil {
+	if words := r.byName(c, s, command, code); words != nil {
 		return words
 	}
 	list := func(i int) (words []string) {
@@ -217,6 +232,11 @@ func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 // call sends a command and pushes its reply or its error.
 func (r *runner) call(c *lua.Call, s *session, command []string) int {
 	r.inTest(c, "a server call")
+	if r.options.Probes != nil && isScriptCall(command) {
+		q, err := r.probedCall(s, command, r.site(c))
+		r.end(c, err)
+		return r.pushReply(c, q)
+	}
 	return r.pushReply(c, s.send(command))
 }
 

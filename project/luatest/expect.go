@@ -164,7 +164,8 @@ func otherType(got, want lua.Value) string {
 // maxDepth bounds how deep tables are compared and shown: a table can be in itself.
 const maxDepth = 20
 
-// same compares two values, tables by what is in them. nil and false are the same: a client gets nil for both.
+// same compares two values, tables by what is in them. nil and false are the same: a client gets nil for both. But a list that ends
+// with either differs from a shorter one.
 func same(c *lua.Call, a, b lua.Value, depth int) bool {
 	if !a.Truthy() || !b.Truthy() {
 		return a.Truthy() == b.Truthy()
@@ -177,14 +178,35 @@ func same(c *lua.Call, a, b lua.Value, depth int) bool {
 	}
 	x, y := a.Table(), b.Table()
 	for _, pair := range [][2]*lua.Table{{x, y}, {y, x}} {
+		lastNull := 0.0
 		for k, v := range fields(pair[0]) {
 			c.Steps(1)
 			if !same(c, v, pair[1].Get(k), depth+1) {
 				return false
 			}
+			if k.IsNumber() && !v.Truthy() {
+				lastNull = max(lastNull, k.Number())
+			}
+		}
+		if lastNull >= 1 && !reaches(pair[1], lastNull) {
+			return false
 		}
 	}
 	return true
+}
+
+// reaches reports whether a list has a position, even if it holds nil. {'a', nil} has a slot for its second element, which {'a'} lacks,
+// and Next accepts only keys that have a slot. A table that has grown or has over 16 elements may have spare slots, which count too.
+func reaches(t *lua.Table, position float64) bool {
+	if _, _, _, hasSlot := t.Next(lua.Number(position)); hasSlot {
+		return true
+	}
+	for k := range fields(t) {
+		if k.IsNumber() && k.Number() > position {
+			return true
+		}
+	}
+	return false
 }
 
 // fields iterates over a table.

@@ -44,6 +44,7 @@ type Options struct {
 	Tests   []project.File    // the files to run
 	Done    func(Result)      // gets each result at once
 	Print   func(text string) // gets what the tests print
+	Probes  *Probes           // nil: calls are not probed
 }
 
 // DefaultTimeout is how long a test may take.
@@ -82,7 +83,7 @@ func Run(ctx context.Context, s Server, p *project.Project, o Options) error {
 	if o.Timeout == 0 {
 		o.Timeout = DefaultTimeout
 	}
-	r := &runner{ctx: ctx, server: s, project: p, options: o, headers: map[string][]scripts.Header{}}
+	r := &runner{ctx: ctx, server: s, project: p, options: o, headers: map[string][]scripts.Header{}, warned: map[string]bool{}}
 	defer r.hangUp()
 	for _, f := range o.Tests {
 		if err := r.file(f); err != nil {
@@ -99,6 +100,7 @@ type runner struct {
 	project *project.Project
 	options Options
 	headers map[string][]scripts.Header // by source
+	warned  map[string]bool             // see probe.warn
 
 	state *lua.State
 	// The metatables of what expect and user return.
@@ -125,6 +127,9 @@ type run struct {
 	settings [][2]string    // parameters of a server that others use, as they were before the test
 	open     []*expectation // that have compared nothing yet
 	failed   *replyError    // an error reply that the test has not looked at
+
+	probed     map[string]int // script calls by place
+	probeError probeError     // the first one after a write, or else the first
 }
 
 // testCase is a call of test() in a file.
@@ -173,6 +178,7 @@ func (r *runner) test(t testCase) error {
 	start := time.Now()
 	r.run.started, r.run.deadline = start, start.Add(r.options.Timeout)
 	r.run.declared = t.line
+	r.run.probed, r.run.probeError = map[string]int{}, probeError{}
 	r.run.open, r.run.failed, r.run.changed, r.run.spoiled = nil, nil, false, false
 	e := r.state.CallFunction(t.body, r.finish)
 	_, line := r.run.file.Origin(t.line)
@@ -180,6 +186,9 @@ func (r *runner) test(t testCase) error {
 	result.Failure, result.Skipped = r.verdict(e)
 	r.unblock()
 	r.addCallbackFailure(&result)
+	if result.Failure == nil {
+		result.Failure = r.run.probeError.Failure
+	}
 	r.options.Done(result)
 	if r.lost != nil {
 		return r.lost

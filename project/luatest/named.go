@@ -46,7 +46,7 @@ func (r *runner) headersOf(source string) []scripts.Header {
 
 // byName returns the command for a call whose only table has named fields, or that passes nothing although its header has key
 // templates. It returns nil for other calls.
-func (r *runner) byName(c *lua.Call, command, code string) []string {
+func (r *runner) byName(c *lua.Call, s *session, command, code string) []string {
 	given := c.Arg(2)
 	if !c.Arg(3).IsNil() || !given.IsNil() && (!given.IsTable() || given.Table().Len() > 0) {
 		return nil
@@ -61,6 +61,10 @@ func (r *runner) byName(c *lua.Call, command, code string) []string {
 	}
 	if !ok {
 		c.Errorf("%s has no valid header, so it cannot be called with named arguments", c.CheckString(1))
+	}
+	if p.NamesCaller() {
+		r.inTest(c, "a server call")
+		p = p.CalledBy(s.userName())
 	}
 	keys, args, err := p.BuildCall("", values)
 	if err != nil {

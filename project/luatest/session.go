@@ -24,6 +24,8 @@ type session struct {
 	client *respclient.Client
 	id     string // CLIENT ID
 	user   string // "": the runner's own
+
+	subscribed bool
 }
 
 // day is what the server's clock goes ahead between two tests, so that each begins at midnight (UTC) with no time limit of the
@@ -75,6 +77,9 @@ func (r *runner) connect() (err error) {
 // tidy removes what a test has left behind besides data.
 func (r *runner) tidy() error {
 	for _, s := range r.run.sessions {
+		if s.subscribed { // the server might notice the closed connection only after the next test's PUBLISH
+			_, _ = s.messagesBefore("RESET")
+		}
 		s.conn.Close()
 	}
 	r.run.sessions = nil
@@ -225,8 +230,7 @@ func (r *runner) runJobs(end int64) error {
 }
 
 // newUser makes a user with these rules, and returns a session of it.
-func (r *runner) newUser(rules []string) (*session, error) {
-	name := "test-user-" + strconv.Itoa(len(r.run.users)+1)
+func (r *runner) newUser(name string, rules []string) (*session, error) {
 	r.main.conn.SetDeadline(r.run.deadline)
 	if _, err := r.main.client.Do(append([]string{"ACL", "SETUSER", name, "reset", "on", "nopass"}, rules...)...); err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ type watch struct {
 // watch is redis.watch(name, keys, args).
 func (r *runner) watch(c *lua.Call, caller *session) int {
 	r.inTest(c, "redis.watch")
-	w := &watch{caller: caller, call: r.withKeys(c, "FCALL_RO", c.CheckString(1))}
+	w := &watch{caller: caller, call: r.withKeys(c, caller, "FCALL_RO", c.CheckString(1))}
 	r.end(c, w.subscribe(r))
 	t := c.NewTable(0, 2)
 	t.SetStr(c.State(), "changed", c.NewFunction("changed", func(c *lua.Call) int {

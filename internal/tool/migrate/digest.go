@@ -18,6 +18,11 @@ import (
 // latestFieldExpiry is in the year 4199. evald shortens the later times that Valkey allows.
 const latestFieldExpiry = 1<<46 - 1
 
+// Digest hashes the content of a DUMP payload, whatever its encoding.
+func Digest(codecs engine.ModuleCodecs, payload []byte) (string, error) {
+	return digest(codecs, payload, 0, 0)
+}
+
 // digest hashes the content of a DUMP payload, whatever its encoding. It is empty for a key that is absent or has expired.
 func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (string, error) {
 	expired := func(at int64) bool { return at > 0 && at <= now }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var seeds = flag.Int("seeds", 50, "how many histories of moves TestCut runs")
@@ -15,7 +16,7 @@ var seeds = flag.Int("seeds", 50, "how many histories of moves TestCut runs")
 // the cut must have the slot's data as the previous owner released it.
 func TestCut(t *testing.T) {
 	moved, rewound, completed := slots.Of(slots.Range{First: 0, Last: 0}), 0, 0
-	for seed := range uint64(*seeds) {
+	for seed := range testseed.Range(uint64(*seeds)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		shards, skew := make([][]change, 3), make([]int64, 3)
 		whole := map[[2]int]bool{{0, 0}: true} // by shard and change: it has the slot's data

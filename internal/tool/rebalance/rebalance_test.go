@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -113,7 +114,7 @@ func (c *scripted) Survey(context.Context) ([]remote.State, error) {
 	}
 	if len(c.moves) > 0 && c.moves[0].State == "connecting" { // it waits for the clocks, and fails after 10 s
 		c.moves = []remote.Move{{State: "connecting", Message: "the clocks differ by " + time.Since(c.began).String()}}
-		if time.Since(c.began) > 10*time.Second {
+		if time.Since(c.began) > testwait.Virtual(10*time.Second) {
 			c.moves[0].State = "failed"
 		}
 	}
@@ -139,7 +140,7 @@ func (c *scripted) Do(_ context.Context, addr string, args ...string) (v resp.Va
 		c.split, _ = strconv.Atoi(args[3])
 		err = io.EOF
 	case "failover":
-		c.upAt, c.moves = time.Now().Add(10*time.Second), nil
+		c.upAt, c.moves = time.Now().Add(testwait.Virtual(10*time.Second)), nil
 	case "outage":
 		c.upAt = time.Now().Add(time.Hour)
 	default:

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,17 @@ func greetsAsShard(conn *respclient.Client) bool {
 	v, _ := conn.Do("HELLO") // a lost connection fails the next command
 	_, ok := respclient.Fields(v)["shard"]
 	return ok
+}
+
+// SeeRaft exempts a connection from cluster-client-mode, so that it sees the true roles, and any node takes it to the leader.
+func SeeRaft(conn *respclient.Client) error {
+	v, err := conn.Do("HELLO")
+	if _, hasMode := respclient.Fields(v)["client-mode"]; hasMode {
+		_, err = conn.Do("HELLO", "2", "RAFT")
+	} else if Refused(err) && !strings.HasPrefix(err.Error(), "DENIED") && !strings.Contains(err.Error(), "max number of clients") {
+		return nil // an old Redis, or a missing login. After those other two errors the server closes the connection
+	}
+	return err
 }
 
 // Open is Discover on a connection of its own.

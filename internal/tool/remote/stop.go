@@ -88,7 +88,7 @@ var (
 // awaitsVote reports whether a learner may still be promoted.
 func (dial Dial) awaitsVote(ctx context.Context, n cluster.Node) bool {
 	for _, value := range dial.askMember(ctx, Addr(&n)).info {
-		if strings.HasPrefix(value, Addr(&n)+" follows without a vote") {
+		if node, _, ok := strings.Cut(value, " follows without a vote"); ok && ParseAddr("", node) == Addr(&n) {
 			return false
 		}
 	}

@@ -84,6 +84,9 @@ func (j *Job) Run(ctx context.Context) (err error) {
 		fmt.Fprintln(j.Out, "nothing to recover: every shard runs, and every slot has one owner")
 		return nil
 	}
+	if plan.Undecided() && len(j.Prefer) > 0 {
+		return errors.New("more copies have diverged, so nothing was changed: name the one to keep with another --prefer, after the others")
+	}
 	if plan.Undecided() {
 		return errors.New("copies have diverged, so nothing was changed: name the one to keep with --prefer")
 	}

@@ -3,6 +3,7 @@ package transfer
 // This file has the first pass of an import, which finds the keys that the target cannot take.
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -45,7 +46,7 @@ func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, 
 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (o Import) newKeyCheck(parameters map[string]string) *keyCheck {
-	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: time.Now().UnixMilli(),
+	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: cmp.Or(o.Now, time.Now().UnixMilli()),
 		unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
 	if o.Format.NewCheck != nil {
 		k.value = o.Format.NewCheck(parameters)

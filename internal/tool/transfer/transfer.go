@@ -41,6 +41,7 @@ type Import struct {
 	Replace         bool   // overwrite keys and libraries that exist
 	Missing         bool   // leave keys that exist unchanged
 	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
+	Now             int64  // Unix time of the target in ms, if its clock is not the real one
 
 	CheckOnly  bool   // File stops after the first pass
 	SinglePass bool   // Copy omits the first pass

@@ -1,0 +1,40 @@
+package monitorlog
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestStream(t *testing.T) {
+	s := NewStream(strings.NewReader(strings.ReplaceAll(`OK
+1.0 [0 a:1] "evalsha" "SHA" "0"
+1.0 [2 b:1] "multi"
+1.0 [0 a:1] "eval" "return 1" "0"
+1.0 [0 lua] "get" "k"
+1.0 [2 b:1] "incr" "n"
+1.0 [2 b:1] "evalsha" "SHA@id" "0"
+1.0 [2 b:1] "exec"
+1.0 [2 c:1] "evalsha" "SHA@id" "0"
+1.0 [0 c:1] "evalsha" "unknown" "0"
+1.0 [0 c:1] "ge`, "SHA", sha1Of("return 1"))), table(), nil)
+	got := ""
+	unit, err := s.Next()
+	for ; err == nil; unit, err = s.Next() {
+		for _, r := range unit {
+			got += fmt.Sprintf("%d/%d %q %v ", r.Line, r.DB, r.Script.Source, r.Touched)
+		}
+		got += "| "
+	}
+	if want := `4/0 "return 1" [{0 k}] | 6/2 "" [] 7/2 "return 1" [] | 10/0 "" [] | `; got != want || err != io.EOF {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestStreamReadsAheadLittle(t *testing.T) {
+	s := NewStream(strings.NewReader(strings.Repeat("1.0 [0 a:1] \"get\" \"k\"\n", 3*lookahead)), table(), nil)
+	if _, err := s.Next(); err != nil || s.line > lookahead {
+		t.Errorf("read %d lines for the first unit: %v", s.line, err)
+	}
+}

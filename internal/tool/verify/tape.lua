@@ -1,0 +1,119 @@
+-- Runs a script so that it gets the same unpredictable inputs on both servers. The first server records them on a tape. The second
+-- runs the same commands, and uses a recorded reply only if its own differs in nothing but time, chance or order.
+-- This text is joined into one line, so comments must stand on lines of their own.
+local script = ...
+local real = redis
+local input = table.remove(ARGV)
+local recordedAt = table.remove(ARGV)
+local now = tonumber(table.remove(ARGV))
+math.randomseed(tonumber(table.remove(ARGV)))
+local replaying = input ~= ''
+local tape = replaying and cmsgpack.unpack(input) or {}
+local positions, cause, gap = {}, '', 0
+local kinds = KINDS
+
+local function sorted(list, width)
+  local items = {}
+  for i = 1, #list, width do items[#items + 1] = cmsgpack.pack(unpack(list, i, i + width - 1)) end
+  table.sort(items)
+  return table.concat(items)
+end
+
+-- Reports whether two times may stand for each other. The caller of the script checks the gap, in milliseconds.
+local function near(own, other, unit)
+  if type(own) == 'number' and type(other) == 'number' and own >= 0 and other >= 0 then
+    gap = math.max(gap, (math.abs(own - other) - 1) * unit + 1)
+    return true
+  end
+  if type(own) ~= 'table' or type(other) ~= 'table' or #own ~= #other then return own == other end
+  for i = 1, #own do
+    if not near(own[i], other[i], unit) then return false end
+  end
+  return true
+end
+
+-- Returns why two replies may differ, or nothing if they may not.
+local function explain(kind, own, other)
+  local isList = type(own) == 'table'
+  if type(own) ~= type(other) or isList and (own.err or other.err) then return end
+  if kind == 'internal' then return 'server internals' end
+  if isList and (#own ~= #other or #own == 0) then return end
+  if kind == 'seconds' or kind == 'millis' then return near(own, other, kind == 'seconds' and 1000 or 1) and 'time' end
+  if kind == 'random' then return 'randomness' end
+  if kind == 'first page' and own[1] == '0' and other[1] == '0' then return sorted(own[2], 1) == sorted(other[2], 1) and 'order' end
+  if kind == 'first page' or kind == 'scan' then return 'order' end
+  if kind == 'pending' and type(own[1]) == 'table' then
+    for i, entry in ipairs(own) do
+      if entry[4] ~= other[i][4] then return end
+    end
+    return near(own, other, 1) and 'time'
+  end
+  local width = kind == 'pairs' and 2 or kind == 'set' and 1
+  return width and sorted(own, width) == sorted(other, width) and 'order'
+end
+
+-- Removes the members that the first server's SPOP chose, if this one could have chosen them.
+local function pop(chosen, key, count)
+  local members = type(chosen) == 'table' and chosen or {chosen}
+  local size = real.pcall('SCARD', key)
+  if type(size) ~= 'number' or #members == 0 or #members ~= math.min(size, tonumber(count) or 1) then return false end
+  for _, member in ipairs(members) do
+    if real.call('SISMEMBER', key, member) == 0 then return false end
+  end
+  for _, member in ipairs(members) do real.call('SREM', key, member) end
+  return true
+end
+
+-- Gives a new stream entry the time of the log, unless the stream is past it.
+local function xadd(call, ...)
+  local args, i = {...}, 3
+  local widths = {NOMKSTREAM = 1, KEEPREF = 1, DELREF = 1, ACKED = 1, MAXLEN = 2, MINID = 2, LIMIT = 2}
+  while widths[tostring(args[i]):upper()] do
+    i = i + widths[args[i]:upper()] + ((args[i + 1] == '~' or args[i + 1] == '=') and 1 or 0)
+  end
+  if args[i] == '*' then
+    cause = 'time'
+    for _, millis in ipairs({recordedAt, string.format('%.0f', math.floor(now / 1000))}) do
+      args[i] = millis .. '-*'
+      local id = real.pcall(unpack(args, 1, select('#', ...)))
+      if type(id) ~= 'table' then return id end
+    end
+  end
+  return call(...)
+end
+
+local function intercept(call)
+  return function(...)
+    local name = tostring((...)):lower()
+    local kind = kinds[name]
+    if not kind then return call(...) end
+    if kind == 'xadd' then return xadd(call, ...) end
+    if kind == 'time' then
+      cause = 'time'
+      return {tostring(math.floor(now / 1000000)), tostring(now % 1000000)}
+    end
+    local request = name
+    for i = 2, select('#', ...) do request = request .. ' ' .. tostring((select(i, ...))) end
+    local position = (positions[request] or 0) + 1
+    positions[request] = position
+    request = position .. request
+    local recorded = replaying and tape[request]
+    local other = recorded and cmsgpack.unpack(recorded)
+    if kind == 'pop' and other and pop(other, select(2, ...)) then
+      cause = 'randomness'
+      return other
+    end
+    local own = call(...)
+    if kind == 'scan' and tostring(({...})[name == 'scan' and 2 or 3]) == '0' then kind = 'first page' end
+    local packed = cmsgpack.pack(own)
+    tape[request] = packed
+    local why = recorded and recorded ~= packed and explain(kind, own, other)
+    if not why then return own end
+    cause = why
+    return other
+  end
+end
+
+local proxy = setmetatable({call = intercept(real.call), pcall = intercept(real.pcall)}, {__index = real})
+local result = script(proxy)
+return {replaying and '' or cmsgpack.pack(tape), cause, gap, result}

@@ -1,0 +1,106 @@
+package verify
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/internal/tool/monitorlog"
+)
+
+// pair is two servers whose clocks move only when a test says so.
+type pair struct {
+	*Verifier
+	t       *testing.T
+	servers [2]*evaldtest.Server
+}
+
+func newPair(t *testing.T) *pair {
+	p, o := &pair{t: t}, Options{Commands: command.NewTable(command.Strings()), Progress: func(string, int, int) {}}
+	for side := range p.servers {
+		p.servers[side] = evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0)})
+		conn, err := p.servers[side].Dial(t.Context(), "", "")
+		p.check(err)
+		t.Cleanup(func() { conn.Close() })
+		o.Servers[side] = NewServer("server", conn)
+	}
+	v, err := New(o)
+	p.check(err)
+	p.Verifier = v
+	return p
+}
+
+func (p *pair) check(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// eval runs a script, on the second side with one text replaced.
+func (p *pair) eval(source, from, to string) {
+	r := &monitorlog.Request{Args: []string{"eval", "", "1", "k"}, Script: monitorlog.Script{Name: "s"}}
+	p.check(p.Add(Call{Request: r, Sources: [2]string{source, strings.Replace(source, from, to, 1)}}))
+	p.check(p.flush())
+}
+
+func (p *pair) finish() (*Report, string) {
+	r, err := p.Finish()
+	p.check(err)
+	var text strings.Builder
+	r.WriteText(&text)
+	return r, text.String()
+}
+
+func TestUnpredictableInputsHideNothing(t *testing.T) {
+	const effects = " redis.call('SET', 'k', cjson.encode(x) .. 'value', 'PX', 5000) return {x, 'reply'}"
+	for input, cause := range map[string]string{
+		"redis.call('TIME')": byTime, "redis.call('PTTL', 'old') * 3": byTime, "redis.call('XADD', 's', 'MAXLEN', '~', 9, '*', 1, 2)": byTime,
+		"math.random(1e9)": byChance, "redis.call('SPOP', 'set', 20)": byChance, "redis.call('SRANDMEMBER', 'set', -50)": byChance,
+		"redis.call('HGETALL', 'h')": byOrder, "redis.call('HSCAN', 'h', 0)": byOrder,
+	} {
+		for _, c := range [][3]string{{}, {"reply", "other", "the reply"}, {"value", "other", "the value"}, {"5000", "5010", "the TTL"}} {
+			p := newPair(t)
+			p.eval("for i = 1, 50 do redis.call('SADD', 'set', i) end redis.call('SET', 'old', 1, 'EX', 9) redis.call('HSET', 'h', 1, 1, 2, 2)",
+				"1, 1, 2, 2", "2, 2, 1, 1")
+			p.servers[1].Advance(100 * time.Millisecond)
+			p.eval("local x = "+input+effects, c[0], c[1])
+			r, text := p.finish()
+			if r.Differs() != (c[0] != "") || !strings.Contains(text, c[2]) || !r.Differs() && r.Rows[0].Depends[cause] != 1 {
+				t.Errorf("%s with the change %q:\n%s", input, c, text)
+			}
+		}
+	}
+}
+
+func TestDifferences(t *testing.T) {
+	for _, c := range [][4]string{
+		{"return {1, 2}", "1, 2", "2, 1", "the reply"},
+		{"redis.call('SADD', 'k', 1, 2) return redis.call('SSCAN', 'k', 0), redis.call('SADD', 'k', 2)", "1, 2", "1", "the reply"},
+		{"return 1", "1", "'1'", "the reply"},
+		{"--redis.call('SELECT', 3) redis.call('SET', 'x', 1)", "--", "", `at the end: the value of "x" in database 3`},
+		{"for i = 1, 99 do redis.call('RPUSH', 'k', i % 99) end", "% 99", "", "at the end: the value"},
+		{"redis.call('SET', 'k', 1, 'EX', 9)", ", 'EX', 9", "", "no TTL"},
+		{"redis.call('SET', 'k', 1, 'EX', 9) redis.call('PTTL', 'k') redis.call('DEL', 'k')", "9", "8", "TTL that the call read"},
+		{"redis.call('HSET', 'k', 1, 1) redis.call('HEXPIRE', 'k', 9, 'FIELDS', 1, 1)", "9", "8", "expiry of the fields"},
+	} {
+		p := newPair(t)
+		p.eval(c[0], c[1], c[2])
+		if r, text := p.finish(); !r.Differs() || !strings.Contains(text, c[3]) {
+			t.Errorf("%q:\n%s", c, text)
+		}
+	}
+}
+
+func TestExpiryOnOneSide(t *testing.T) {
+	p := newPair(t)
+	p.eval("redis.call('SET', 'k', 5, 'PX', 50)", "", "")
+	p.servers[1].Advance(100 * time.Millisecond)
+	p.eval("return redis.call('INCR', 'k')", "", "")
+	p.eval("return redis.call('INCR', 'k')", "", "")
+	if r, text := p.finish(); r.Differs() || r.Rows[0].Raced != 1 || r.Rows[0].Equal != 2 {
+		t.Errorf("want one call that is not compared:\n%s", text)
+	}
+}
