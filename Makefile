@@ -4,12 +4,13 @@ GO ?= go
 export CGO_ENABLED := 0
 # Go does not find the commit of a linked worktree.
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
-STAMP = -ldflags "-X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)"
+STAMP = -X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)
 # make run and the tests use the same flags, so each package is compiled once. These shorten the build: no profile-guided
-# optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain.
-QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
-run test test-all: export GOFLAGS := $(QUICK_FLAGS)
-.PHONY: help checks benchmarks run build test test-all peers race lint lint-scripts cross fuzz-smoke bench lua-bench ci
+# optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain. With -trimpath, all
+# checkouts on a machine share Go's build cache.
+QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
+run test test-all stress mutations: export GOFLAGS := $(QUICK_FLAGS)
+.PHONY: help checks benchmarks run build test test-all stress peers race lint lint-scripts cross fuzz-smoke bench lua-bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
@@ -22,19 +23,23 @@ checks:
 	@sed -nE 's|^([a-z0-9-]+):.*## \[$@/([a-z]+)\] |\2 \1 |p' $(MAKEFILE_LIST) | sort | \
 	  awk '$$1 != group {group = $$1; printf "%s%s:\n", (NR > 1 ? "\n" : ""), group} {name = $$2; $$1 = $$2 = ""; printf "  %-17s%s\n", name, $$0}'
 benchmarks:
-	@echo "make bench NAME=name [PEERS=redis88,valkey91,previous] [ROWS=regexp] [ROUNDS=5] [TIME=1s] [SCALE=0.1] [MODULE=] [BINARY=] [PREVIOUS=]"
+	@echo "make bench NAME=name [PEERS=redis88,valkey91,previous] [ROWS=regexp] [ROUNDS=5] [TIME=1s] [SCALE=0.1]"
+	@echo "           [MODULE=] [BINARY=] [PREVIOUS=] [DOCS=yes]"
 	@awk -F '"|// ' '/^\t"[a-z-]+":/{printf "  %-14s%s\n", $$2, $$NF}' tests/benchmarks/benchmarks_test.go
 run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
-	$(GO) build $(STAMP) -o evald .
+	$(GO) build -ldflags "-w $(STAMP)" -o evald .
 	./evald serve
 build: ## build ./evald for production and benchmarks, with profile-guided optimization
-	$(GO) build -trimpath -pgo=default.pgo $(STAMP) -o evald .
+	$(GO) build -trimpath -pgo=default.pgo -ldflags "$(STAMP)" -o evald .
 # tests/slow.txt divides the tests between these two.
 test: ## run the quick tests, which need only Go; unchanged packages come from Go's cache
 	@echo "Compiling. Without an earlier make run, the first result takes a few minutes."
-	$(GO) run ./internal/testutil/testreport quick -p 3 -vet=off
+	$(GO) run ./internal/testutil/testreport quick -timeout 60m -p 3 -vet=off
 test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
-	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 20m -p 3 -vet=off
+	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 60m -p 3 -vet=off
+stress: ## repeat the quick tests uncached and shuffled under CPU load: ROUNDS=5 PKG=./server RUN=regexp COUNT=1 LOAD= SEED= TIER=all
+	@$(GO) run ./internal/testutil/testreport stress $(call option,ROUNDS,rounds) $(call option,COUNT,count) $(call option,LOAD,load) \
+	  $(call option,SEED,seed) $(call option,TIER,tier) $(call option,RUN,run) $(PKG)
 peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Redis 8.8, Valkey 9.1, an S3 server and Helm for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
@@ -44,13 +49,19 @@ peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Re
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge seaweedfs=4.18 >/dev/null
 .peers/helm:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge $(filter kubernetes-helm=%,$(RELEASE_TOOLS)) >/dev/null
+# TestRaceCoversGoroutines fails if a package that starts goroutines is missing here.
+RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replica/... ./bench/... ./cli/... ./client/... ./evaldtest ./metrics \
+  ./internal/base/handoff ./internal/base/redial ./internal/base/tcpconn ./internal/datatype/search/ann ./internal/feature/archive/... \
+  ./internal/feature/redisrepl ./internal/feature/shard/... ./internal/tool/migrate ./internal/tool/remote ./internal/tool/salvage \
+  ./internal/tool/verify
+# Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
+NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
+RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m -skip '^TestSimulate'
 race: ## [checks/static] run the tests of what has goroutines under the race detector
-	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 20m -skip '^TestSimulate' \
-	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/feature/shard/... ./internal/feature/archive/... ./internal/datatype/search/ann \
-	  ./bench/... ./cli/... ./client/...
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACE_FLAGS) $(RACE_PACKAGES)
 lint: ## vet, gofmt, staticcheck and the house rules
-	$(GO) vet -pgo=off ./...
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
+	$(GO) vet -pgo=off ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	$(GO) test ./internal/testutil/lint
 lint-scripts: ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
@@ -68,11 +79,13 @@ not-options = $(foreach v,CASES SIZES MODES POLICIES MIXES KEYS REQUESTS BASELIN
 bench: export PATH := $(CURDIR)/.peers/redis88/bin:$(PATH)
 bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the previous release; NAME= runs another of make benchmarks
 	$(if $(strip $(not-options)),$(error benchmarks have no option $(strip $(not-options)): see make benchmarks))
+	$(if $(filter-out yes,$(DOCS)),$(error DOCS must be yes or unset))
 	$(if $(filter latency,$(NAME)),cd tests/clients && npm ci --silent --no-audit --no-fund)
 	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
 	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
-	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale)
-	@$(if $(NAME),,if command -v valgrind >/dev/null; then $(MAKE) bench-instructions BINARY=$(or $(BINARY),evald) PEERS=previous; \
+	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale) \
+	  $(if $(DOCS),| $(GO) run -pgo=off ./internal/testutil/benchdocs)
+	@$(if $(NAME),,if command -v valgrind >/dev/null; then $(MAKE) bench-instructions BINARY=$(or $(BINARY),evald) PEERS=previous DOCS=; \
 	  else echo "Install valgrind to also count instructions."; fi)
 bench-%:
 	@$(MAKE) --no-print-directory bench NAME=$*

@@ -42,6 +42,7 @@ jobs:
           - { check: faults, minutes: 355 }
           - { check: fuzz-smoke, minutes: 45 }
           - { check: install-test, minutes: 30 }
+          - { check: io-threads, minutes: 60 }
           - { check: json-model, minutes: 75 }
           - { check: large-values, minutes: 45 }
           - { check: large-modules, minutes: 75 }
@@ -50,9 +51,15 @@ jobs:
           - { check: lua-conformance, minutes: 30 }
           - { check: lua-diff, minutes: 355 }
           - { check: lua-hostile, minutes: 30 }
+          - { check: lua-poisoned, minutes: 75 }
           - { check: metamorphic, minutes: 135 }
+          - { check: models, minutes: 105 }
           - { check: monkey, minutes: 75 }
           - { check: monkey-race, minutes: 75 }
+          - { check: mutations, minutes: 135 }
+          - { check: old-clients, minutes: 30 }
+          - { check: old-jobs, minutes: 30 }
+          - { check: old-peers, minutes: 30 }
           - { check: partitions, minutes: 90 }
           - { check: patterns, minutes: 90 }
           - { check: patterns-models, minutes: 75 }
@@ -67,6 +74,7 @@ jobs:
           - { check: serial, minutes: 195 }
           - { check: shard-topology, minutes: 30 }
           - { check: simulate, minutes: 255 }
+          - { check: simulate-servers, minutes: 45 }
           - { check: simulate-shards, minutes: 45 }
           - { check: soak, minutes: 135 }
           - { check: topology-traffic, minutes: 30 }
@@ -84,7 +92,8 @@ jobs:
         run: |
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends redis-server redis-tools chromium iproute2 prometheus qemu-user \
-            python3-redis python3-pytest python3-build python3-hatchling python3-pip python3-venv
+            python3-redis python3-pytest python3-build python3-hatchling python3-pip python3-venv \
+            python3-flask python3-fastapi python3-httpx
           micromamba create -y -q -p "$PWD/clients/python/.venv" -c conda-forge redis-py pytest
           make peers
       - run: make ${{ matrix.check }}

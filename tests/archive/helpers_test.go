@@ -9,13 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -62,7 +62,7 @@ func shutDown(p *proctest.Process) {
 
 // call follows MOVED, and returns who has answered.
 func call(addr string, args ...string) (v resp.Value, from string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	defer cancel()
 	for range 5 {
 		var c *respclient.Client

@@ -20,6 +20,7 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var seed = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
@@ -46,7 +47,7 @@ func entryTime(entry string) int64 {
 }
 
 func (a *account) write(ctx context.Context, addrs []string) {
-	pace := time.NewTicker(10 * time.Millisecond)
+	pace := time.NewTicker(testwait.Workload(10 * time.Millisecond))
 	defer pace.Stop()
 	for n, addr := 0, addrs[0]; ctx.Err() == nil; n++ {
 		v, from, err := call(addr, "EVAL", appendEntry, "2", a.key, a.key+":count", fmt.Sprint(n))

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -86,7 +87,7 @@ func TestMeasureSlowBucket(t *testing.T) {
 		c := respclient.New(proctest.Dial(t, p.Addr).Conn)
 		writers.Go(func() {
 			defer c.Close()
-			pace := time.NewTicker(time.Millisecond)
+			pace := time.NewTicker(testwait.Workload(time.Millisecond))
 			defer pace.Stop()
 			for time.Since(began) < duration {
 				if float64(written.Load()*valueSize) > time.Since(began).Seconds()*bytesPerSecond {
@@ -115,7 +116,7 @@ func watchLag(t *testing.T, addr string) func() int64 {
 	ctx, stop := context.WithCancel(t.Context())
 	largest := make(chan int64, 1)
 	go func() {
-		poll, most := time.NewTicker(50*time.Millisecond), int64(0)
+		poll, most := time.NewTicker(testwait.Workload(50*time.Millisecond)), int64(0)
 		defer poll.Stop()
 		for ; ctx.Err() == nil; <-poll.C {
 			text, _ := proctest.Do(addr, "INFO", "persistence")

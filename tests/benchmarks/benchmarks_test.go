@@ -1,16 +1,12 @@
-// Package benchmarks runs one benchmark by its name: make bench NAME=tls. docs/internals/bench.md describes the options.
+// Package benchmarks runs one benchmark by its name: make bench NAME=tls. docs/internals/bench-method.md describes the options.
 package benchmarks
 
 import (
 	"fmt"
 	"os"
-	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -18,9 +14,10 @@ import (
 
 // make benchmarks prints the name and the comment of each line.
 var benchmarks = map[string]func(*testing.T){
+	"applications": applications,                            // CPU time of scripts that are shaped like those of job queues and rate limiters
 	"archive":      in("archive", "TestMeasure"),            // lag of the archive, throughput with and without it, and speed of a restore
 	"arrays":       arrays,                                  // CPU time and memory of arrays
-	"beside":       beside,                                  // latency beside slow scripts; without options it updates docs/
+	"beside":       beside,                                  // latency beside slow scripts
 	"blocking":     blocking,                                // CPU time of a module's blocking pop with 1,000 waiters, against BZPOPMIN
 	"call-ids":     callIDs,                                 // throughput of bundled write functions with and without call ids
 	"cluster":      cluster,                                 // three nodes against one and against Redis; failovers; a stalled disk
@@ -31,6 +28,7 @@ var benchmarks = map[string]func(*testing.T){
 	"growth":       growth,                                  // CPU time of 2,000 and 20,000 libraries, scripts, users and subscriptions
 	"import":       importKeys,                              // import of a million small keys
 	"instructions": instructions,                            // instructions per request against the previous release; needs valgrind
+	"io-threads":   ioThreads,                               // scripts without a pipeline, with and without I/O threads; needs taskset
 	"json":         documents,                               // CPU time, memory and WAL bytes of JSON documents: MODULE=libjson.so
 	"latency":      latency,                                 // tail latency, CPU time and memory at ordinary load; needs Node
 	"links":        in("chaos", "Storm|BulkLoad|LossyLink"), // 10,000 new clients; bulk loads and a snapshot on slow and lossy links
@@ -68,11 +66,8 @@ func TestBenchmark(t *testing.T) {
 	if run == nil {
 		t.Fatalf("there is no benchmark %q: make benchmarks lists them", measure.Name())
 	}
-	cpus, _ := os.ReadFile("/proc/cpuinfo")
 	load, _ := os.ReadFile("/proc/loadavg")
-	fmt.Printf("%s %s\n%d CPUs%s, %s, %s, load %.4s\n", measure.Run(t, measure.Evald(t), "version"), strings.Join(measure.Options(), " "),
-		runtime.NumCPU(), strings.TrimPrefix(regexp.MustCompile(`model name\t: .*`).FindString(string(cpus)), "model name\t"),
-		measure.Run(t, "uname", "-sr"), time.Now().UTC().Format(time.DateOnly), load)
+	fmt.Printf("%s\nLoad average: %.4s\n", measure.Caption(t), load)
 	run(t)
 }
 
@@ -106,7 +101,6 @@ func queries(t *testing.T) {
 	if len(programs) != 2 || !measure.Find(t, programs[1]).Evald {
 		t.Fatal("the text queries are compared with one other evald: set PEERS to previous or to its path")
 	}
-	measure.Header("measurement | evald | numpy, hnswlib or, for text, " + programs[1] + " | ratio")
 	show(t, "python3", "../documents/query_cost.py", measure.Evald(t), measure.Find(t, programs[1]).Path)
 }
 

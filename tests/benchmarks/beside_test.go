@@ -35,22 +35,15 @@ func beside(t *testing.T) {
 		}
 	}
 	measure.Header("scripts of | server | GET p50 | GET p99 | `lock_acquire` p50 | p99 | scripts/s | server's time for one")
-	var rows []string
-	var bars []bar
 	for _, length := range []time.Duration{time.Millisecond, 6 * time.Millisecond, 50 * time.Millisecond, time.Second} {
 		for _, s := range servers {
 			if !measure.Selected(millis(length), s.Name) {
 				continue
 			}
 			m := besideScripts(t, s, int(speeds[s.Path]*length.Seconds()))
-			rows = append(rows, measure.Line(millis(length), s.Name, quantile(m.get, 0.5), quantile(m.get, 0.99), quantile(m.lock, 0.5),
-				quantile(m.lock, 0.99), m.rate, millis(m.cpu)))
-			fmt.Println(rows[len(rows)-1])
-			bars = append(bars, bar{length, s.Name, time.Duration(m.get.Median())})
+			measure.Row(millis(length), s.Name, quantile(m.get, 0.5), quantile(m.get, 0.99), quantile(m.lock, 0.5), quantile(m.lock, 0.99),
+				m.rate, millis(m.cpu))
 		}
-	}
-	if len(measure.Options()) == 0 && !t.Failed() {
-		document(t, measure.Root+"/docs/internals", rows, bars)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -126,7 +127,7 @@ func roaring(t *testing.T) {
 			}{{"dense", "", 4e6}, {"sparse", "000", 4e8}} {
 				measure.NewTable("bitmaps | persistence", measure.Names(t, "redis88"), measure.Lower("bytes")).Row(
 					single(servers, func(s *measure.Server) []float64 { return []float64{fillBitmaps(s, shape.span)} }), shape.name, c)
-				table := costTable(t, "redis88")
+				table := measure.NewTable("command | bitmaps | persistence", measure.Names(t, "redis88"), measure.Lower("us")).With(shape.name, c)
 				for _, line := range []string{"R.BITOP AND c a b", "R.BITOP OR c a b"} {
 					table.Row(measure.Alternate(measure.Rounds(5), servers, func(s *measure.Server, _ int) []float64 {
 						return []float64{repeatCost(s, 10, func(int) { s.Do("DEL c"); s.Do(line) })}
@@ -182,7 +183,7 @@ func vectorSets(t *testing.T) {
 				return []string{"VADD", "large", "FP32", clusteredVector(round*adds + i), strconv.Itoa(round*adds + i)}
 			}).run(s)
 			s.Do("VSIM large ELE 0")
-			for last := time.Duration(0); s.CPU() > last+30*time.Millisecond; <-time.After(200 * time.Millisecond) {
+			for last := time.Duration(0); s.CPU() > last+30*time.Millisecond; <-time.After(testwait.Workload(200 * time.Millisecond)) {
 				last = s.CPU()
 			}
 		})}

@@ -77,6 +77,9 @@ func search(t *testing.T) {
 			redis.call('HSET', 'k:' .. i, 'n', i, 't', 'all,t' .. group, 'w', 'red shoes w' .. group)`)
 		start := time.Now()
 		s.Do("FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC t TAG w TEXT")
+		for building := true; building; { // a query waits for the index only until its timeout
+			building = strings.Contains(s.Try("FT.SEARCH i w7 LIMIT 0 0"), "the index is being built")
+		}
 		s.Want("[10]", "FT.SEARCH i w7 LIMIT 0 0")
 		measure.Row(n, time.Since(start).Seconds())
 		servers, names = append(servers, s), append(names, fmt.Sprint(n, " documents"))

@@ -20,18 +20,20 @@ func instructions(t *testing.T) {
 			if !measure.Selected(workload, c) {
 				continue
 			}
+			var hottest []string
 			results := single(measure.Programs("previous"), func(program string) []float64 {
 				p := measure.Find(t, program) // the difference of two runs leaves out the start and the shutdown
 				long, short := countInstructions(t, p, c, workload, many), countInstructions(t, p, c, workload, few)
 				if long.total <= short.total {
 					t.Fatalf("%s, %v, %s: the shorter run took more instructions, most of them in %s", workload, c, program, short.hottest)
 				}
+				hottest = append(hottest, long.hottest)
 				return []float64{(long.total - short.total) / float64(many-few)}
 			})
 			table.Row(results, workload, c)
 			for i, r := range results {
 				if results[0][0].Median() > 1.03*r[0].Median() {
-					t.Errorf("%s, %v: over 3%% more instructions than %s", workload, c, names[i])
+					t.Errorf("%s, %v: over 3%% more instructions than %s; most are in %s", workload, c, names[i], hottest[0])
 				}
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A latencyLoad is one row of the table.
@@ -71,9 +72,9 @@ func latency(t *testing.T) {
 	// The first window includes the garbage collections by which a new server returns its startup memory.
 	for _, after := range []time.Duration{time.Second, 5 * time.Second} {
 		row(fmt.Sprintf("idle CPU time from %v to %v, ms per second", after, after+window), func(s *measure.Server) float64 {
-			<-time.After(after)
+			time.Sleep(testwait.Workload(after))
 			before := measure.ProcessCPU(t, s.PID)
-			<-time.After(window)
+			time.Sleep(testwait.Workload(window))
 			return measure.Millis(measure.ProcessCPU(t, s.PID)-before) / window.Seconds()
 		})
 	}

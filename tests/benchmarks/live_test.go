@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -125,7 +126,7 @@ func liveLatency(t *testing.T, subscribers int, policy string) {
 			t.Error(err)
 		}
 	})
-	tick := time.NewTicker(500 * time.Microsecond)
+	tick := time.NewTicker(testwait.Workload(500 * time.Microsecond))
 	defer tick.Stop()
 	for n, b := 1, []byte(nil); n <= writes && !replied.Load(); <-tick.C {
 		for now := time.Since(began); n <= writes && first+time.Duration(n)*interval <= now; n++ {

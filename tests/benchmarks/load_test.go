@@ -20,12 +20,17 @@ import (
 )
 
 // generate runs evald bench, which alternates between the servers.
-func generate(t *testing.T, addrs []string, flags ...any) (report *bench.Report) {
-	args := []string{"bench", "--json", "--addr", strings.Join(addrs, ",")}
+func generate(t *testing.T, addrs []string, flags ...any) *bench.Report {
+	return generateUnder(t, nil, addrs, flags...)
+}
+
+// generateUnder is generate through a command such as taskset.
+func generateUnder(t *testing.T, wrapper, addrs []string, flags ...any) (report *bench.Report) {
+	args := append(wrapper, measure.Evald(t), "bench", "--json", "--addr", strings.Join(addrs, ","))
 	for _, f := range flags {
 		args = append(args, fmt.Sprint(f))
 	}
-	must(t, json.Unmarshal([]byte(measure.Run(t, measure.Evald(t), args...)), &report))
+	must(t, json.Unmarshal([]byte(measure.Run(t, args[0], args[1:]...)), &report))
 	for _, warning := range report.Warnings {
 		fmt.Fprintln(os.Stderr, warning)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func replicatedSet(i int) []string {
@@ -22,7 +23,7 @@ func everyMillisecond(t testing.TB, step func()) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var done sync.WaitGroup
 	done.Go(func() {
-		for tick := time.Tick(time.Millisecond); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(testwait.Workload(time.Millisecond)); ctx.Err() == nil; <-tick {
 			step()
 		}
 	})

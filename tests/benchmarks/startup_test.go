@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const (
@@ -120,7 +121,7 @@ func launch(t *testing.T, addr, program string, args ...string) (stop func()) {
 			}
 		}
 		select {
-		case <-time.After(10 * time.Millisecond):
+		case <-time.After(testwait.Workload(10 * time.Millisecond)):
 		case <-ended:
 			t.Fatalf("the server ended:\n%s", &log)
 		}

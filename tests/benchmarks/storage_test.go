@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // memory compares RssAnon after loading the same keys, and its growth since the start. The keys come as commands, because a script would
@@ -47,10 +48,10 @@ func memory(t *testing.T) {
 				continue
 			}
 			table.Row(onFreshServers(t, 1, c, []string{"redis88"}, func(s *measure.Server) []float64 {
-				<-time.After(pause)
+				time.Sleep(testwait.Workload(pause))
 				before := s.Proc("status", "RssAnon")
 				load.run(s)
-				<-time.After(pause)
+				time.Sleep(testwait.Workload(pause))
 				after := s.Proc("status", "RssAnon")
 				return []float64{after, after - before}
 			}), fmt.Sprint(load.calls(), " ", shape.name), c)

@@ -31,8 +31,7 @@ func rates(s bench.Stats) []float64 { return []float64{s.PerSecond, s.P99 / 1000
 
 // compareWorkloads prints a row for each built-in workload, without a pipeline and with one of 16.
 func compareWorkloads(t *testing.T, c measure.Config, servers []*measure.Server, rounds, requests int, workloads string) {
-	fmt.Printf("\nPersistence: %v\n", c)
-	table := rateTable("workload | pipeline", measure.Names(t, releases...))
+	table := rateTable("workload | pipeline | persistence", measure.Names(t, releases...))
 	for workload := range strings.SplitSeq(workloads, ",") {
 		for _, depth := range []int{1, 16} {
 			if !measure.Selected(workload, depth, c) {
@@ -40,7 +39,7 @@ func compareWorkloads(t *testing.T, c measure.Config, servers []*measure.Server,
 			}
 			for _, s := range generate(t, measure.Addrs(servers), "--warmup", "--clients", 50, "--pipeline", depth, "--script", workload,
 				"--rounds", measure.Rounds(rounds), "--requests", measure.Scaled(requests)).Summary {
-				table.Row(single(s.Servers, rates), s.Workload, depth)
+				table.Row(single(s.Servers, rates), s.Workload, depth, c)
 			}
 		}
 	}
@@ -51,10 +50,10 @@ func throughput(t *testing.T) {
 		scope(t, func(t *testing.T) {
 			servers := c.StartAll(t, releases...)
 			compareWorkloads(t, c, servers, 11, 50_000, "lock_release,sliding_window,leaderboard_page,recipes,get,set,two_writes")
-			table := rateTable("mix", measure.Names(t, releases...))
+			table := rateTable("mix | persistence", measure.Names(t, releases...))
 			for _, mix := range []string{"sessions", "pages", "queue", "feeds"} {
 				if measure.Selected("mix "+mix, c) {
-					table.Row(single(runMix(t, measure.Addrs(servers), mix).Servers, rates), mix)
+					table.Row(single(runMix(t, measure.Addrs(servers), mix).Servers, rates), mix, c)
 				}
 			}
 		})
@@ -180,13 +179,16 @@ func callIDs(t *testing.T) {
 }
 
 // profile makes default.pgo, by which go build optimizes the server. It merges CPU profiles of the pattern library, the scripts and the
-// commands of every type in memory, and of writes that go to disk.
+// commands of every type in memory, and of writes and application scripts that go to disk.
 func profile(t *testing.T) {
 	dir, args := t.TempDir(), []string{"tool", "pprof", "-proto"}
-	record := func(c measure.Config, requests int, flags ...any) {
+	start := func(c measure.Config) *measure.Server {
 		path := filepath.Join(dir, strconv.Itoa(len(args)))
 		c.Evald, args = append(c.Evald, "--cpuprofile", path), append(args, path)
-		s := c.Start(t, "evald")
+		return c.Start(t, "evald")
+	}
+	record := func(c measure.Config, requests int, flags ...any) {
+		s := start(c)
 		generate(t, []string{s.Addr}, append(flags, "--rounds", measure.Rounds(2), "--requests", measure.Scaled(requests))...)
 		s.Stop()
 	}
@@ -198,6 +200,11 @@ func profile(t *testing.T) {
 		"--command=ARSET array %{uniform} value", "--command=ARGET array %{uniform}")
 	record(measure.Config{}, 100_000, "--pipeline", 1)
 	record(measure.Config{Fsync: "always"}, 100_000, "--pipeline", 16)
+	s := start(measure.Config{Fsync: "everysec"})
+	for _, a := range allApplications() {
+		a.compare(t, []*measure.Server{s})
+	}
+	s.Stop()
 	measure.Run(t, "go", slices.Insert(args, 3, "-output", dir+"/merged")...)
 	measure.Run(t, "mv", dir+"/merged", measure.Root+"/default.pgo")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const triggerLibrary = `#!lua name=m
@@ -70,7 +71,8 @@ func triggers(t *testing.T) {
 				began := time.Now()
 				cpu = s.Cost(calls, func() {
 					s.Do("TRIGGER RESUME timer")
-					for tick := time.Tick(2 * time.Millisecond); !strings.Contains(s.Try("TRIGGER LIST timer"), " jobs 0 "); {
+					tick := time.Tick(testwait.Workload(2 * time.Millisecond)) // the resolution of the measurement
+					for !strings.Contains(s.Try("TRIGGER LIST timer"), " jobs 0 ") {
 						<-tick
 					}
 					s.Do("TRIGGER PAUSE timer")

@@ -4,6 +4,7 @@ package benchmarks
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const toggleLock = `if redis.call('SET', KEYS[1], 'me', 'NX', 'PX', 30000) then return 1 end return redis.call('DEL', KEYS[1])`
@@ -25,15 +27,45 @@ const toggleLock = `if redis.call('SET', KEYS[1], 'me', 'NX', 'PX', 30000) then 
 type subject struct {
 	*measure.Server
 	follower string // address; "" without a group
+	table    *waitTable
+}
+
+// A waitTable collects a column for each server, since the servers run one after the other.
+type waitTable struct {
+	rows, columns []string
+	cells         map[[2]string]string
+}
+
+func (w *waitTable) set(row, column, cell string) {
+	if !slices.Contains(w.rows, row) {
+		w.rows = append(w.rows, row)
+	}
+	if !slices.Contains(w.columns, column) {
+		w.columns = append(w.columns, column)
+	}
+	w.cells[[2]string{row, column}] = cell
+}
+
+func (w *waitTable) print() {
+	fmt.Println("\nThe longest wait in ms, and in brackets the operation's own time:")
+	measure.Header("operation | " + strings.Join(w.columns, " | "))
+	for _, row := range w.rows {
+		cells := []any{row}
+		for _, column := range w.columns {
+			cells = append(cells, cmp.Or(w.cells[[2]string{row, column}], "-"))
+		}
+		measure.Row(cells...)
+	}
 }
 
 // waits takes rows such as "group, ZPOPMIN" or "evald, whole server".
 func waits(t *testing.T) {
-	measure.Header("server | operation | lock ms | GET on a follower, ms | own time, ms")
+	table := &waitTable{cells: map[[2]string]string{}}
+	defer table.print()
 	c := measure.Config{Fsync: "everysec", Redis: []string{"--repl-diskless-sync-delay", "0"}}
 	for _, program := range append(measure.Programs("redis88"), "group") {
 		scope(t, func(t *testing.T) {
-			s := &subject{}
+			s := &subject{table: table}
 			if program == "group" {
 				group := proctest.StartCluster(t, measure.Evald(t), 3)
 				leader := group.Leader(t)
@@ -54,7 +86,7 @@ func (s *subject) repeat(n int, call string) { fill(s.Server, 1, n, "redis.call(
 
 // probe repeats a command until ctx ends, and returns its longest wait.
 func (s *subject) probe(ctx context.Context, c *respclient.Client, args ...string) (longest time.Duration) {
-	for pace := time.Tick(time.Millisecond); ctx.Err() == nil; <-pace {
+	for pace := time.Tick(testwait.Workload(time.Millisecond)); ctx.Err() == nil; <-pace {
 		began := time.Now()
 		if _, err := c.Do(args...); err != nil && !strings.HasPrefix(err.Error(), "MOVED") { // a follower that lags redirects
 			s.TB.Errorf("%s: %v", args[0], err)
@@ -65,7 +97,7 @@ func (s *subject) probe(ctx context.Context, c *respclient.Client, args ...strin
 	return longest
 }
 
-// row prints how long work takes, and the longest waits of a lock and of a follower's reader, until a second later.
+// row records how long work takes, and the longest waits of a lock and of a follower's reader, until a second later.
 func (s *subject) row(what string, work func()) {
 	ctx, stop := context.WithCancel(s.TB.Context())
 	defer stop()
@@ -85,11 +117,10 @@ func (s *subject) row(what string, work func()) {
 	s.Do("BLPOP", "nothing", "1")
 	stop()
 	probes.Wait()
-	var onFollower any = "-"
+	s.table.set(what, s.Name, fmt.Sprintf("%d (%d)", lock.Milliseconds(), took.Milliseconds()))
 	if s.follower != "" {
-		onFollower = read.Milliseconds()
+		s.table.set(what, "GET on a follower", fmt.Sprint(read.Milliseconds()))
 	}
-	measure.Row(s.Name, what, lock.Milliseconds(), onFollower, took.Milliseconds())
 }
 
 // raw sends a command on a new connection, and discards the reply without parsing it: that would compete for the CPU.
@@ -106,6 +137,7 @@ func (s *subject) raw(args ...string) {
 }
 
 // commands measures commands on a million elements, or on five million. Those of one group run in order on the same value.
+// Their texts name the rows, so they must all differ.
 func (s *subject) commands() {
 	const zset = "'ZADD', 'k', i, 'member:' .. i"
 	for _, group := range []struct {
@@ -118,7 +150,7 @@ func (s *subject) commands() {
 			"ZREMRANGEBYSCORE k 0 500000"}},
 		{1e6, "'RPUSH', 'k', 'element:' .. i", []string{"LRANGE k 0 -1", "LPOS k none", "LINSERT k BEFORE element:1000000 x", "LREM k 0 x",
 			"SORT k ALPHA STORE to", "LPOP to 500000", "COPY k to REPLACE", "LTRIM to 500000 -1", "LTRIM k -1000 -1"}},
-		{1e6, "'XADD', 'k', i, 'field', 'value:' .. i", []string{"XRANGE k - +", "COPY k to", "XGROUP CREATE to g 0",
+		{1e6, "'XADD', 'k', i, 'field', 'value:' .. i", []string{"XRANGE k - +", "COPY k to DB 0", "XGROUP CREATE to g 0",
 			"XREADGROUP GROUP g c STREAMS to >", "XGROUP DESTROY to g", "XTRIM to MINID 500000", "XTRIM k MAXLEN 1000"}},
 		{1e6, "'SADD', 'k', 'member:' .. i", []string{"SMEMBERS k", "SUNIONSTORE to k", "SINTERCARD 2 k to", "SPOP k 500000"}},
 		{1e6, "'HSET', 'k', 'field:' .. i, 'value:' .. i", []string{"HGETALL k", "COPY k to", "RENAME to k", "DEL k"}},
@@ -160,7 +192,7 @@ func (s *subject) wholeServer(n int) {
 	s.repeat(n/4, fmt.Sprintf("'PEXPIREAT', 'session:' .. i, '%d'", at.UnixMilli()))
 	s.until(func() bool { return time.Until(at) < 200*time.Millisecond })
 	s.row("expiry of a quarter", func() { // Redis samples, and leaves most of them for minutes
-		s.until(func() bool { return s.keys() <= n-n/4+1 || time.Since(at) > 30*time.Second })
+		s.until(func() bool { return s.keys() <= n-n/4+1 || time.Since(at) > testwait.Workload(30*time.Second) })
 	})
 
 	limit := s.Section("memory").Float("used_memory") * 3 / 4
@@ -175,7 +207,7 @@ func (s *subject) wholeServer(n int) {
 		end := time.Now().Add(time.Minute)
 		s.until(func() bool { return s.Section("memory").Float("used_memory_rss") < 100<<20 || time.Now().After(end) })
 	})
-	measure.Row(s.Name, fmt.Sprint("RSS then: ", s.Section("memory").Int("used_memory_rss")>>20, " MB"), "", "", "")
+	s.table.set("RSS after that", s.Name, fmt.Sprint(s.Section("memory").Int("used_memory_rss")>>20, " MB"))
 }
 
 // fullSync receives a snapshot as a Redis replica does.

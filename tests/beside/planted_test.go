@@ -39,7 +39,7 @@ func TestPlantedBugs(t *testing.T) {
 			}
 			l := newLab(t, buildWith(t, path, source))
 			for i := range 5000 {
-				if result, _ := check(l.history(i, 3), *patience); result != porcupine.Ok {
+				if result, _ := check(l.history(i, 3), *patience); result == porcupine.Illegal {
 					t.Logf("found by history %d", i)
 					return
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/tidwall/resp"
 )
 
@@ -28,7 +29,7 @@ var (
 	clients   = flag.Int("clients", 16, "clients of a history")
 	perClient = flag.Int("programs", 3, "programs that each client runs in a history")
 	restarts  = flag.Int("restarts", 25, "kill -9 and a start come after so many histories")
-	patience  = flag.Duration("patience", 10*time.Second, "how long an order is looked for; a start may take twice as long")
+	patience  = flag.Duration("patience", testwait.Timeout, "how long an order is looked for; a start may take twice as long")
 	triggers  = flag.Bool("triggers", false, "run a trigger on every key")
 )
 

@@ -23,13 +23,15 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 var (
-	minutes = flag.Float64("minutes", 0.25, "how long the cluster is broken and mended")
+	minutes = flag.Float64("minutes", 0.25, "how long faults are injected; TestChaos continues until it has injected every kind")
 	seed    = flag.Uint64("seed", 1, "of the faults and the clients; 0 is a new seed")
 	only    = flag.String("faults", "", "names of faults, separated by commas; empty: all")
 	shards  = flag.Int("shards", 0, "shards on each machine, at least 2; 0: one unsharded group")
@@ -39,11 +41,15 @@ const (
 	machines = 3
 	clients  = 8
 	phase    = 4 * time.Second // the clients take new objects so often
+
+	// firstFaultTime is how long the first fault of each kind lasts: longer than a lease, and than the longest election timeout.
+	firstFaultTime = 1200 * time.Millisecond
 )
 
 func TestChaos(t *testing.T) {
 	if netlab.Inside() {
 		r := newRun(t)
+		r.required.Add(1)
 		r.play(r.breakThings)
 		return
 	}
@@ -68,6 +74,12 @@ type run struct {
 	leases  leases
 	stepped time.Time     // when a wall clock was last set
 	cutOff  time.Duration // for which a partition has lasted, in all
+
+	until    time.Time      // the clients run at least until then
+	required sync.WaitGroup // and until the faults that the test must inject are over
+
+	moving sync.Mutex // held while a move is started; guards pinned
+	pinned slots.Set  // slots that no new move includes
 
 	ballastKeys int // make moves long enough for faults to hit them
 	movePause   time.Duration
@@ -100,7 +112,7 @@ func (r *run) play(breakThings func(context.Context)) {
 	})
 	r.world.last = time.Now()
 
-	ctx, stop := context.WithTimeout(context.Background(), time.Duration(*minutes*float64(time.Minute)))
+	ctx, stop := r.workload()
 	defer stop()
 	var work sync.WaitGroup
 	r.startClients(ctx, &work)
@@ -122,6 +134,17 @@ func (r *run) play(breakThings func(context.Context)) {
 	r.t.Logf("%d timers acknowledged", len(books.Timers))
 	r.wait("the nodes differ at the end", func() error { return equal(r.nodes) })
 	r.check()
+}
+
+// workload returns the context of the clients. It ends when -minutes have passed and the required faults are over.
+func (r *run) workload() (context.Context, context.CancelFunc) {
+	ctx, stop := context.WithCancel(context.Background())
+	r.until = time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
+	time.AfterFunc(time.Until(r.until), func() {
+		r.required.Wait()
+		stop()
+	})
+	return ctx, stop
 }
 
 func (r *run) startClients(ctx context.Context, work *sync.WaitGroup) {
@@ -186,7 +209,7 @@ func (r *run) newMachine(args ...string) *node {
 	i := len(r.nodes)
 	n := &node{index: i, addr: r.lab.Host(i) + ":6379", dir: r.t.TempDir()}
 	n.args = append([]string{"serve", "--addr", n.addr, "--dir", n.dir, "--set", "cluster-secret=chaos", "--set", "protected-mode=no",
-		"--set", "enable-debug-command=yes"}, args...)
+		"--set", "enable-debug-command=yes"}, slices.Concat(proctest.ThreadsIf(i%2 == 1), args)...)
 	n.start = func(args ...string) *exec.Cmd {
 		cmd := r.lab.Command(i, append([]string{*proctest.Binary}, args...)...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
@@ -256,7 +279,7 @@ func (r *run) check() {
 	}
 }
 
-// breakThings causes one fault after the other until ctx ends, and mends each.
+// breakThings injects every kind of fault once, however long that takes, and then random faults until ctx ends.
 func (r *run) breakThings(ctx context.Context) {
 	faults := r.faults()
 	if r.sharded {
@@ -267,26 +290,62 @@ func (r *run) breakThings(ctx context.Context) {
 		names = strings.Split(*only, ",")
 	}
 	count := map[string]int{}
-	for ctx.Err() == nil {
-		name := names[r.rng.IntN(len(names))]
-		count[name]++
-		victim := r.victim()
+	inject := func(name string, victim *node, lasts time.Duration) error {
 		r.t.Logf("%6.2f s: %s at node %d", time.Since(r.start).Seconds(), name, victim.index)
-		mend := faults[name](victim)
-		rest(ctx, r.some(4*time.Second))
+		mend, err := faults[name](victim)
+		if err != nil {
+			r.t.Logf("that fault does not count: %v", err)
+		} else if ctx.Err() == nil { // the clients are still running
+			count[name]++
+			rest(ctx, lasts)
+		}
 		mend()
-		r.lab.Heal()
-		r.wait("a node does not come back after "+name, func() error {
-			for _, n := range slices.Concat(r.groups...) {
-				if _, err := n.ask("PING"); err != nil {
-					return err
-				}
-			}
-			return nil
+		r.heal(name)
+		return err
+	}
+	for _, i := range r.rng.Perm(len(names)) {
+		r.wait("cannot inject "+names[i], func() error {
+			leader, _ := r.roles()
+			return inject(names[i], leader, firstFaultTime)
 		})
+		r.awaitService(ctx, names[i])
+	}
+	r.required.Done()
+	for ctx.Err() == nil && time.Now().Before(r.until) {
+		_ = inject(names[r.rng.IntN(len(names))], r.victim(), r.some(4*time.Second)) // the cluster may still be recovering
 		rest(ctx, r.some(2*time.Second))
 	}
 	r.t.Logf("faults: %v", count)
+	for _, name := range names {
+		if count[name] == 0 {
+			r.t.Errorf("%q was injected 0 times while the clients ran, want at least once", name)
+		}
+	}
+}
+
+// heal repairs the network after a fault, and waits until every process answers.
+func (r *run) heal(fault string) {
+	r.lab.Heal()
+	r.wait("a node does not come back after "+fault, func() error {
+		for _, n := range slices.Concat(r.groups...) {
+			if _, err := n.ask("PING"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// awaitService waits until the cluster is whole and has acknowledged new writes, so that the next fault has work to disturb.
+func (r *run) awaitService(ctx context.Context, fault string) {
+	acked := func() int {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.acked
+	}
+	r.wait("the cluster is not whole after "+fault, func() error { return r.eachGroup(whole) })
+	want := acked() + 10*clients
+	r.wait("writes do not resume after "+fault, func() error { return errorIf(acked() < want && ctx.Err() == nil) })
 }
 
 // victim is the leader every other time.
@@ -302,12 +361,7 @@ func (r *run) victim() *node {
 }
 
 // rest returns after a while, or when ctx ends.
-func rest(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
+func rest(ctx context.Context, d time.Duration) { ctxtime.Sleep(ctx, d) }
 
 // some returns a time up to limit.
 func (r *run) some(limit time.Duration) time.Duration {
@@ -342,8 +396,11 @@ func (r *run) checkTime() {
 	}
 }
 
-// faults returns what can be done to a node. Each function returns the one that mends it.
-func (r *run) faults() map[string]func(*node) (mend func()) {
+// A fault breaks a node. An error means that it may have had no effect; mend must be called in either case.
+type fault func(*node) (mend func(), err error)
+
+// faults returns what can be done to a node.
+func (r *run) faults() map[string]fault {
 	start := func(n *node) func() {
 		return func() {
 			if err := n.run(); err != nil {
@@ -352,9 +409,9 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		}
 	}
 	nothing := func() {}
-	return map[string]func(*node) func(){
-		"kill": func(n *node) func() { n.kill(); return start(n) },
-		"kill all": func(*node) func() {
+	return map[string]fault{
+		"kill": func(n *node) (func(), error) { n.kill(); return start(n), nil },
+		"kill all": func(*node) (func(), error) {
 			for _, n := range r.nodes {
 				n.kill()
 			}
@@ -362,9 +419,9 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 				for _, n := range r.nodes {
 					start(n)()
 				}
-			}
+			}, nil
 		},
-		"outage": func(*node) func() {
+		"outage": func(*node) (func(), error) {
 			for _, n := range r.nodes {
 				n.kill()
 			}
@@ -374,9 +431,9 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 					start(n)()
 				}
 				r.checkTime()
-			}
+			}, nil
 		},
-		"lose a majority": func(n *node) func() { // n returns with a write that the survivor may lack
+		"lose a majority": func(n *node) (func(), error) { // n returns with a write that the survivor may lack
 			other := r.nodes[(n.index+1)%machines]
 			other.kill()
 			rest(r.t.Context(), r.some(time.Second))
@@ -386,9 +443,9 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 				start(n)()
 				r.checkTime()
 				start(other)()
-			}
+			}, nil
 		},
-		"pause all": func(*node) func() {
+		"pause all": func(*node) (func(), error) {
 			for _, n := range r.nodes {
 				n.signal(syscall.SIGSTOP)
 			}
@@ -396,62 +453,66 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 				for _, n := range r.nodes {
 					n.signal(syscall.SIGCONT)
 				}
-			}
+			}, nil
 		},
-		"pause": func(n *node) func() {
+		"pause": func(n *node) (func(), error) {
 			n.signal(syscall.SIGSTOP)
-			return func() { n.signal(syscall.SIGCONT) }
+			return func() { n.signal(syscall.SIGCONT) }, nil
 		},
-		"isolate": func(n *node) func() {
+		"isolate": func(n *node) (func(), error) {
 			for _, other := range r.nodes {
 				if other != n {
 					r.lab.Drop(n.index, other.index)
 					r.lab.Drop(other.index, n.index)
 				}
 			}
-			return nothing
+			return nothing, nil
 		},
-		"deafen": func(n *node) func() { // it sends, and receives nothing
+		"deafen": func(n *node) (func(), error) { // it sends, and receives nothing
 			for _, other := range r.nodes {
 				if other != n {
 					r.lab.Drop(other.index, n.index)
 				}
 			}
-			return nothing
+			return nothing, nil
 		},
-		"cut one link": func(n *node) func() {
+		"cut one link": func(n *node) (func(), error) {
 			r.lab.Reject(n.index, (n.index+1)%machines)
-			return nothing
+			return nothing, nil
 		},
-		"wipe": func(n *node) func() { // one of three: the two others must have everything
+		"wipe": func(n *node) (func(), error) { // one of three: the two others must have everything
 			r.wait("the cluster is not whole", func() error { return r.eachGroup(whole) })
 			n.kill()
 			n.wipe(r.t)
-			return start(n)
+			return start(n), nil
 		},
-		"set the clock": func(n *node) func() {
+		"set the clock": func(n *node) (func(), error) {
 			step := (r.rng.IntN(7200) - 3600) * 1000
 			if r.rng.IntN(2) == 0 {
 				step *= 1000 // up to an hour
 			}
 			process := n.runID()
-			_, _ = n.ask("DEBUG", "CLOCK", "STEP", fmt.Sprint(step))
+			_, err := n.ask("DEBUG", "CLOCK", "STEP", fmt.Sprint(step))
 			r.stepped = time.Now()
 			return func() {
 				if n.runID() == process { // a restart forgets the step
 					_, _ = n.ask("DEBUG", "CLOCK", "STEP", fmt.Sprint(-step))
 				}
-			}
+			}, err
 		},
-		"hand over": func(n *node) func() { _, _ = n.ask("CLUSTER", "FAILOVER"); return nothing },
-		"stop": func(n *node) func() {
+		"hand over": func(n *node) (func(), error) {
+			_, err := n.ask("CLUSTER", "FAILOVER")
+			return nothing, err
+		},
+		"stop": func(n *node) (func(), error) {
 			n.stop()
-			return start(n)
+			return start(n), nil
 		},
-		"fill the disk": func(n *node) func() {
+		"fill the disk": func(n *node) (func(), error) {
 			file := filepath.Join(n.dir, "filler")
 			_ = exec.Command("dd", "if=/dev/zero", "of="+file, "bs=1M").Run() // ends with the disk full
-			return func() { _ = os.Remove(file) }
+			_, err := os.Stat(file)
+			return func() { _ = os.Remove(file) }, err
 		},
 	}
 }

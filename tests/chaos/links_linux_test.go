@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // fullSize reports whether these tests run as the benchmark links.
@@ -164,6 +165,7 @@ func TestBulkLoadOnSlowLink(t *testing.T) {
 	if fullSize() {
 		links, lasts = append(links, netlab.Link{RoundTrip: 200 * time.Millisecond, Mbits: 50}, distantLink), 20*time.Second
 	}
+	measure.Header("Mbit/s | round trip | loss % | % of the link used | longest other write, ms")
 	for _, link := range links {
 		r.shape(link)
 		r.withoutElection("a bulk load", func() {
@@ -185,8 +187,7 @@ func TestBulkLoadOnSlowLink(t *testing.T) {
 			megabytes := float64(r.load(ctx, leader, 100, 3000)) / 10
 			took := time.Since(began)
 			other.Wait()
-			t.Logf("%+v: %.0f MB at %.0f%% of the link; a small write took up to %v", link, megabytes,
-				100*megabytes*8/took.Seconds()/float64(link.Mbits), slowest.Round(time.Millisecond))
+			measure.Row(link.Mbits, link.RoundTrip, 100*link.Loss, 100*megabytes*8/took.Seconds()/float64(link.Mbits), slowest.Milliseconds())
 			// The sockets hold a few megabytes, and at most 32 MB.
 			if carried := lasts.Seconds() * float64(link.Mbits) / 8; megabytes > carried+45 {
 				t.Errorf("the leader took %.0f MB while the link could carry %.0f", megabytes, carried)
@@ -428,6 +429,9 @@ func (r *run) strain(ctx context.Context) error {
 	if link == narrowLink {
 		size = 5 << 20
 	}
+	if r.sharded {
+		defer r.pin("large")()
+	}
 	r.shape(link)
 	defer r.lab.Shape(netlab.Link{})
 	began := time.Now()
@@ -452,16 +456,23 @@ func (r *run) strain(ctx context.Context) error {
 	return nil
 }
 
+// setLarge writes one large value, whose slot must be pinned. The first node that does not redirect the command must reply OK.
 func (r *run) setLarge(n *node, size int) error {
-	for tries := 0; ; tries++ {
+	redirects := 0
+	if r.sharded {
+		redirects = 3 // to the slot's shard, to its leader, and to its preferred node if that takes the leadership back
+	}
+	for ; ; redirects-- {
 		c := r.connect(n, 3*time.Minute)
-		_, err := c.Do("SET", "large", noise(size))
-		if c.Close(); err == nil {
+		v, err := c.Do("SET", "large", noise(size))
+		c.Close()
+		if err == nil && v.String() == "OK" {
 			return nil
-		} else if !r.sharded || tries == 10 { // shards redirect, and their preferred nodes take the leadership back
-			return fmt.Errorf("SET of %d bytes through %s: %w", size, n.addr, err)
-		} else if words := strings.Fields(err.Error()); words[0] == "MOVED" {
-			n = &node{addr: words[2]}
 		}
+		to, redirected := remote.ParseRedirect(n.addr, fmt.Sprint(err))
+		if !redirected || to.Ask || redirects == 0 {
+			return fmt.Errorf("SET of %d bytes through %s: got %q and error %v, want OK", size, n.addr, v, err)
+		}
+		n = &node{addr: to.Addr}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/tool/rebalance"
@@ -57,7 +58,7 @@ func (r *run) playShards(breakThings func(context.Context)) {
 	s, books := &shardRun{run: r}, ledger.New(*seed)
 	s.fill()
 	r.world.last = time.Now()
-	ctx, stop := context.WithTimeout(context.Background(), time.Duration(*minutes*float64(time.Minute)))
+	ctx, stop := r.workload()
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer stop()
@@ -187,11 +188,31 @@ func (s *shardRun) move(ctx context.Context, rng *rand.Rand) {
 		if from.Err != nil || len(to.Nodes) == 0 || set.Len() == 0 || slices.ContainsFunc(from.Moves, remote.Move.Active) {
 			continue
 		}
+		s.moving.Lock()
 		args := []string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}
-		for _, r := range set.Ranges() {
+		for _, r := range set.Without(s.pinned).Ranges() {
 			args = append(args, strconv.Itoa(r.First), strconv.Itoa(r.Last))
 		}
 		_, _ = s.cluster.Do(ctx, from.Addr, append(args, "NODE", to.Nodes[0].Name())...) // the list has the outcome
+		s.moving.Unlock()
+	}
+}
+
+// pin waits for the moves in progress, and keeps the slot of key out of new ones until unpin is called.
+func (r *run) pin(key string) (unpin func()) {
+	r.moving.Lock()
+	defer r.moving.Unlock()
+	r.pinned.Add(int(engine.Slot([]byte(key))))
+	for _, n := range slices.Concat(r.groups...) {
+		r.wait("a move does not end on "+n.addr, func() error {
+			info, err := n.info()
+			return errors.Join(err, errorIf(info.Int("slot_moves_active") > 0))
+		})
+	}
+	return func() {
+		r.moving.Lock()
+		defer r.moving.Unlock()
+		r.pinned = slots.Set{}
 	}
 }
 
@@ -319,8 +340,8 @@ func (s *shardRun) settled() error {
 }
 
 // addShardFaults adds the faults of single processes, which prefer leaders.
-func (r *run) addShardFaults(faults map[string]func(*node) func()) {
-	signal := func(machine *node, first, then syscall.Signal) func() {
+func (r *run) addShardFaults(faults map[string]fault) {
+	signal := func(machine *node, first, then syscall.Signal) (func(), error) {
 		group := r.groups[r.rng.IntN(len(r.groups))]
 		n := group[machine.index]
 		if i := slices.IndexFunc(group, func(n *node) bool { leads, _ := n.leads(); return leads }); i >= 0 {
@@ -330,15 +351,15 @@ func (r *run) addShardFaults(faults map[string]func(*node) func()) {
 		_, text, _ := strings.Cut(info.String(), "process_id:")
 		var pid int
 		if _, err := fmt.Sscan(text, &pid); err != nil {
-			return func() {}
+			return func() {}, fmt.Errorf("read the process id of %s: %w", n.addr, err)
 		}
-		_ = syscall.Kill(pid, first)
-		return func() { _ = syscall.Kill(pid, then) }
+		err := syscall.Kill(pid, first)
+		return func() { _ = syscall.Kill(pid, then) }, err
 	}
-	faults["kill a leader"] = func(n *node) func() { return signal(n, syscall.SIGKILL, 0) } // its supervisor restarts it
-	faults["pause a leader"] = func(n *node) func() { return signal(n, syscall.SIGSTOP, syscall.SIGCONT) }
+	faults["kill a leader"] = func(n *node) (func(), error) { return signal(n, syscall.SIGKILL, 0) } // its supervisor restarts it
+	faults["pause a leader"] = func(n *node) (func(), error) { return signal(n, syscall.SIGSTOP, syscall.SIGCONT) }
 	for _, name := range []string{"set the clock", "hand over"} {
 		fault := faults[name]
-		faults[name] = func(n *node) func() { return fault(r.groups[r.rng.IntN(len(r.groups))][n.index]) }
+		faults[name] = func(n *node) (func(), error) { return fault(r.groups[r.rng.IntN(len(r.groups))][n.index]) }
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var driver = flag.String("driver", "", "a further program for TestBlackHoledLeader, which behaves like blackhole.py")
@@ -135,7 +136,7 @@ func startDrivers(t *testing.T, w *writes, hosts ...string) (count int) {
 	for kind, client := range documentedClients(nodes, sentinels[:1], nodes[1]) {
 		t.Cleanup(func() { client.Close() })
 		go func() {
-			for tick := time.Tick(50 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			for tick := time.Tick(testwait.Workload(50 * time.Millisecond)); t.Context().Err() == nil; <-tick {
 				if began := time.Now(); client.Incr(t.Context(), "go-redis/"+kind).Err() == nil {
 					w.add("go-redis/"+kind, began)
 				}

@@ -17,7 +17,7 @@ const kinds = {
   sentinel: () => new Redis({ sentinels, name: 'main', ...options }),
   plain: () => new Redis({ ...nodes[0], ...options }),
 }
-const passing = /^(CLUSTERDOWN|LOADING|MOVED|READONLY|TRYAGAIN|UNBLOCKED)|closed|aborted|ECONN|EPIPE|ETIMEDOUT|^All sentinels are unreachable\. Retrying/
+const passing = /^(EXECABORT Transaction discarded because of: )?(CLUSTERDOWN|LOADING|MOVED|READONLY|TRYAGAIN|UNBLOCKED)|closed|aborted|ECONN|EPIPE|ETIMEDOUT|^All sentinels are unreachable\. Retrying/
 
 // check looks at an error that a client reports as an event. It must not throw: ioredis would take that for its own failure.
 function check(err) {

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var (
@@ -22,7 +23,8 @@ var (
 )
 
 // passing are the errors that a client of a cluster can expect to go away.
-var passing = regexp.MustCompile(`^(CLUSTERDOWN|LOADING|READONLY|TRYAGAIN|UNBLOCKED)|EOF|refused|reset|broken pipe|timeout`)
+var passing = regexp.MustCompile(
+	`^(EXECABORT Transaction discarded because of: )?(CLUSTERDOWN|LOADING|READONLY|TRYAGAIN|UNBLOCKED)|EOF|refused|reset|broken pipe|timeout`)
 
 // TestCluster runs every kind of client against three nodes whose leaders die. What was acknowledged must be there.
 func TestCluster(t *testing.T) {
@@ -58,7 +60,7 @@ func TestCluster(t *testing.T) {
 			}
 		})
 	}
-	for tick := time.NewTicker(5 * time.Second); ctx.Err() == nil; {
+	for tick := time.NewTicker(testwait.Workload(5 * time.Second)); ctx.Err() == nil; {
 		old := c.Leader(t)
 		c.Nodes[old].Kill()
 		c.Leader(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-// documentedClients has the Go snippet of docs/operate/cluster.md, which TestGoSettingsAreDocumented compares.
+// documentedClients has the Go snippet of docs/start/connect.md, which TestGoSettingsAreDocumented compares.
 func documentedClients(nodes, sentinels []string, follower string) map[string]redis.UniversalClient {
 	// go-redis 9.23
 	const timeout = 600 * time.Millisecond
@@ -28,12 +28,12 @@ func documentedClients(nodes, sentinels []string, follower string) map[string]re
 	return map[string]redis.UniversalClient{"cluster": cluster, "sentinel": sentinel, "plain": plain}
 }
 
-// snippet returns the code block of docs/operate/cluster.md whose first line begins with comment.
+// snippet returns the code block of docs/start/connect.md whose first line begins with comment.
 func snippet(t *testing.T, comment string) string {
-	page, err := os.ReadFile("../../docs/operate/cluster.md")
+	page, err := os.ReadFile("../../docs/start/connect.md")
 	_, rest, found := strings.Cut(string(page), "\n"+comment)
 	if !found {
-		t.Fatalf("docs/operate/cluster.md has no block %q: %v", comment, err)
+		t.Fatalf("docs/start/connect.md has no block %q: %v", comment, err)
 	}
 	code, _, _ := strings.Cut(rest, "```")
 	return comment + code
@@ -43,11 +43,11 @@ func TestGoSettingsAreDocumented(t *testing.T) {
 	source, err := os.ReadFile("failover_test.go")
 	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	if !strings.Contains(words(string(source)), words(snippet(t, "// go-redis"))+" return ") {
-		t.Errorf("documentedClients differs from docs/operate/cluster.md: %v", err)
+		t.Errorf("documentedClients differs from docs/start/connect.md: %v", err)
 	}
 }
 
-// TestDocumentedFailover uses the client settings of docs/operate/cluster.md against a leader that stays down.
+// TestDocumentedFailover uses the client settings of docs/start/connect.md against a leader that stays down.
 func TestDocumentedFailover(t *testing.T) {
 	c := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "sentinel-port=-1", "--set", "sentinel-master-names=prod")
 	clients := documentedClients(c.Addrs, c.Addrs, c.Addrs[0])

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var python = flag.String("python", "", "an interpreter with redis-py; it enables TestShards")
@@ -33,7 +34,7 @@ func TestShards(t *testing.T) {
 	}
 	rebalance := func(args ...string) {
 		run("done: moved", bin, append([]string{"cluster", "rebalance", "--addr", addr}, args...)...)
-		<-time.After(2 * time.Second) // the clients work in each layout
+		time.Sleep(testwait.Workload(2 * time.Second)) // the clients work in each layout
 		run("All 16384 slots covered", "redis-cli", "--cluster", "check", addr)
 	}
 	run("get", bin, "bench", "--addr", addr, "--script", "get", "--requests", "100", "--keep")

@@ -3,6 +3,7 @@ package cluster
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -94,20 +95,14 @@ func TestKilledWhileCopying(t *testing.T) {
 	c.Start(t, emptied)
 	c.AwaitWhole(t)
 	// The leader may have spoken of the node's former life.
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for late := time.After(30 * time.Second); ; {
+	proctest.Eventually(t, func() error {
 		want, err := c.Do(leader, "DEBUG", "DIGEST")
 		got, errGot := c.Do(emptied, "DEBUG", "DIGEST")
 		if got == want && err == nil && errGot == nil {
-			return
+			return nil
 		}
-		select {
-		case <-poll.C:
-		case <-late:
-			t.Fatalf("digest %s, %v; the leader has %s, %v", got, errGot, want, err)
-		}
-	}
+		return fmt.Errorf("digest %s, %v; the leader has %s, %v", got, errGot, want, err)
+	})
 }
 
 // TestRestore begins a new cluster with the backup of another one. Another of its nodes has served alone before, and is empty.

@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // clients write while the leader's disk stalls.
@@ -30,7 +31,7 @@ func TestFailovers(t *testing.T) {
 
 // failover kills the leader, and returns how long it takes until another node acknowledges a write.
 func failover(t *testing.T, c *proctest.Cluster, leader int) time.Duration {
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
 	killed := time.Now()
 	c.Nodes[leader].Kill()
@@ -40,6 +41,9 @@ func failover(t *testing.T, c *proctest.Cluster, leader int) time.Duration {
 		}
 	}
 	<-ctx.Done()
+	if ctx.Err() == context.DeadlineExceeded {
+		t.Fatal("no other node has acknowledged a write")
+	}
 	return time.Since(killed)
 }
 
@@ -56,9 +60,6 @@ func writeUntil(ctx context.Context, addr string, acknowledged func()) {
 		}
 		release()
 		c.Close()
-		select {
-		case <-ctx.Done():
-		case <-time.After(2 * time.Millisecond):
-		}
+		time.Sleep(testwait.Workload(2 * time.Millisecond))
 	}
 }

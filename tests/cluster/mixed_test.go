@@ -18,7 +18,7 @@ var legacy = flag.String("legacy", "", "path of an evald 0.1 executable, which h
 // then switches the legacy one off.
 func TestLegacyPeers(t *testing.T) {
 	if *legacy == "" {
-		t.Skip("runs only with -args -legacy PATH")
+		t.Skip("needs an old release: make old-peers")
 	}
 	t.Run("secret", func(t *testing.T) { testLegacyPeers(t) })
 	t.Run("certificates", func(t *testing.T) {
@@ -49,6 +49,8 @@ func testLegacyPeers(t *testing.T, args ...string) {
 		t.Helper()
 		c.AwaitWhole(t)
 		for i := range c.Addrs {
+			// The leader may still list a restarted node as caught up, before that node has connected again.
+			proctest.Eventually(t, func() error { _, err := c.Do(i, "EXISTS", "n"); return err })
 			count++
 			c.Want(t, i, strconv.Itoa(count), "INCR", "n")
 		}
@@ -69,6 +71,12 @@ func testLegacyPeers(t *testing.T, args ...string) {
 	for i := range c.Addrs {
 		start(i, current, "--set", "cluster-legacy-handshake=no")
 		writeEverywhere()
+	}
+	// The old release cannot open the upgraded store.
+	c.Nodes[0].Signal(syscall.SIGTERM)
+	<-c.Nodes[0].Done
+	if err := os.RemoveAll(c.Dir(0)); err != nil {
+		t.Fatal(err)
 	}
 	start(0, *legacy)
 	logs(1, "cluster-legacy-handshake is off")

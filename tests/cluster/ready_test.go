@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const readyLine = "Ready to accept connections"
@@ -172,7 +173,7 @@ func TestReloadRefusesNoConnection(t *testing.T) {
 // keepDialling connects to addr every millisecond until ctx ends, and returns the first failure.
 func keepDialling(ctx context.Context, addr string) error {
 	network, address := respclient.Network(addr)
-	pace := time.NewTicker(time.Millisecond)
+	pace := time.NewTicker(testwait.Workload(time.Millisecond))
 	defer pace.Stop()
 	for ; ctx.Err() == nil; <-pace.C {
 		conn, err := net.Dial(network, address)

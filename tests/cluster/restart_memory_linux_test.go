@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var maxMemory = flag.Int("maxmemory", 0, "MB with which TestRestartMemory runs; 0: it does not")
@@ -57,11 +58,13 @@ func TestRestartMemory(t *testing.T) {
 		c.Nodes[node].Signal(syscall.SIGSTOP)
 		writeMB(t, c.Addrs[leader], "few keys", 1400) // more than the Raft log keeps
 		c.Nodes[node].Signal(syscall.SIGCONT)
-		poll := time.Tick(100 * time.Millisecond)
-		for deadline := time.Now().Add(3 * time.Minute); loads() == before; <-poll {
-			if time.Now().After(deadline) {
-				t.Fatal("the follower has installed no snapshot")
+		for range testwait.PollsWithin(3 * time.Minute) {
+			if loads() != before {
+				break
 			}
+		}
+		if loads() == before {
+			t.Fatal("the follower has installed no snapshot")
 		}
 		c.AwaitWhole(t)
 		checkPeak(t, c.Nodes[node], "snapshot installed")

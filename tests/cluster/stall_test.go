@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestStalledDisk freezes the file system of the leader for 4 seconds while 50 clients write, and measures the longest time
@@ -52,7 +53,7 @@ func TestStalledDisk(t *testing.T) {
 	go func() { thawed <- freeze.Wait() }()
 	longest, last := time.Duration(0), time.Now()
 	for frozen := true; frozen; {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 		for _, addr := range c.Addrs {
 			go writeUntil(ctx, addr, cancel)
 		}

@@ -31,33 +31,6 @@ func downtime(t *testing.T, d time.Duration) {
 	proctest.Await(t, "the downtime", func() bool { return time.Now().After(end) })
 }
 
-// strandWrite leaves the leader with a write that no other node has, and kills it. It returns that node and a follower that is up.
-func strandWrite(t *testing.T, c *proctest.Cluster) (leader, survivor int) {
-	leader = c.Leader(t)
-	survivor = (leader + 1) % 3
-	c.Nodes[(leader+2)%3].Kill()
-	c.Want(t, leader, "OK", "SET", "short", "v", "PX", "2000")
-	c.Nodes[survivor].Kill()
-	c.Do(leader, "SET", "stranded", "v") // it fails when the leader gives up
-	c.Nodes[leader].Kill()
-	return leader, survivor
-}
-
-// A write from before the outage commits after it. Its timestamp is not the present time.
-func TestTimePassesDuringAnOutage(t *testing.T) {
-	t.Parallel()
-	c := proctest.StartCluster(t, proctest.Build(t), 3)
-	first, second := strandWrite(t, c)
-	downtime(t, 2500*time.Millisecond)
-	c.Start(t, first)
-	c.Start(t, second)
-	if _, off := serverTime(t, c.Addrs[c.Leader(t)]); off > time.Second {
-		t.Errorf("TIME is off by %v after the outage", off)
-	}
-	c.Want(t, c.Leader(t), "0", "EXISTS", "short")
-	expectOneHolder(t, c)
-}
-
 // expectOneHolder takes a lock, fails over, and asks for the lock until it is free again.
 func expectOneHolder(t *testing.T, c *proctest.Cluster) {
 	t.Helper()

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -34,13 +33,7 @@ func TestTLS(t *testing.T) {
 	start(0, a)
 	start(1, a)
 	start(2, stranger)
-	for deadline := time.After(20 * time.Second); !strings.Contains(c.Nodes[0].Log(), "no answer from "+c.Addrs[2]); {
-		select {
-		case <-deadline:
-			t.Fatalf("node 0 does not wait for node 2:\n%s", c.Nodes[0].Log())
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	c.Nodes[0].AwaitLog(t, "no answer from "+c.Addrs[2])
 	c.Nodes[2].Kill()
 	start(2, a)
 	c.AwaitWhole(t)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
 
@@ -66,9 +67,13 @@ func bySHA(line string) string {
 }
 
 func play(c *proctest.Conn, scenario []string, rewrite func(string) string) facts {
+	return playWith(func(line string) reply.Value { return try(c, rewrite(line)) }, scenario)
+}
+
+func playWith(do func(line string) reply.Value, scenario []string) facts {
 	id, steps := crc32.ChecksumIEEE([]byte(strings.Join(scenario, "\n"))), facts{}
 	for i, line := range scenario {
-		steps[fmt.Sprintf("%08x.%03d %s", id, i, line)] = text(try(c, rewrite(line)))
+		steps[fmt.Sprintf("%08x.%03d %s", id, i, line)] = text(do(line))
 	}
 	return steps
 }

@@ -4,13 +4,17 @@ package compat
 
 import (
 	"fmt"
+	"go/ast"
 	"go/importer"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,14 +32,10 @@ func TestAPIDiff(t *testing.T) {
 		t.Skip("run by make apidiff")
 	}
 	t.Setenv("GOFLAGS", strings.TrimSpace(run(t, root, "go", "env", "GOFLAGS"))+" -pgo=off -buildvcs=false")
-	export := func(dir string) string {
-		file := filepath.Join(t.TempDir(), "api")
-		run(t, dir, "go", "run", apidiff, "-m", "-w", file, module)
-		return file
-	}
-	current, all := export(root), releases(t)
+	current, all := filepath.Join(t.TempDir(), "api"), releases(t)
+	exportAPI(t, root, current)
 	for i, release := range all {
-		report := run(t, root, "go", "run", apidiff, "-m", "-incompatible", export(checkout(t, release)), current)
+		report := run(t, root, "go", "run", apidiff, "-m", "-incompatible", releasedAPI(t, release), current)
 		for _, change := range lines(report) {
 			name, what, _ := strings.Cut(change, ": ")
 			switch {
@@ -47,6 +47,49 @@ func TestAPIDiff(t *testing.T) {
 			}
 		}
 	}
+}
+
+func exportAPI(t *testing.T, dir, file string) {
+	run(t, dir, "go", "run", apidiff, "-m", "-w", file, module)
+}
+
+// releasedAPI returns the file with a release's API. Exporting it compiles the whole release, so the user's cache directory keeps it.
+func releasedAPI(t *testing.T, release string) string {
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	file := filepath.Join(cache, "evald", filepath.Base(apidiff), runtime.Version()+"-"+runtime.GOOS+"-"+runtime.GOARCH, release)
+	if !exists(file) {
+		partial := fmt.Sprint(file, ".", os.Getpid())
+		check(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		dir := checkout(t, release)
+		skipBodies(t, dir)
+		exportAPI(t, dir, partial)
+		check(t, os.Rename(partial, file))
+	}
+	return file
+}
+
+// skipBodies makes every function below dir panic at once. The API stays the same, and the compiler generates almost no code.
+func skipBodies(t *testing.T, dir string) {
+	check(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
+		if err != nil {
+			return nil // test data or a template
+		}
+		for _, decl := range slices.Backward(file.Decls) {
+			if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil {
+				source = slices.Insert(source, int(f.Body.Lbrace-file.FileStart)+1, []byte("panic(0);")...)
+			}
+		}
+		return os.WriteFile(path, source, 0o644)
+	}))
 }
 
 var internalQualifier = regexp.MustCompile(regexp.QuoteMeta(module) + `/internal/[\w/]+\.`)

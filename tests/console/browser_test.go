@@ -12,6 +12,8 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // newBrowser starts a Chromium that ends with the test.
@@ -74,7 +76,7 @@ func newTab(t *testing.T, browser context.Context) *tab {
 
 func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, 40*time.Second)
+	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		p.t.Fatalf("%v\nthe page shows: %.2000s", err, p.text())
@@ -86,7 +88,7 @@ func (p *tab) open(url string) { p.t.Helper(); p.do(chromedp.Navigate(url)) }
 // eval returns the text of a JavaScript expression.
 func (p *tab) eval(expression string, args ...any) string {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, 40*time.Second)
+	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[string]("String("+fmt.Sprintf(expression, args...)+")"))
 	if err != nil {
@@ -105,9 +107,14 @@ func (p *tab) text() string {
 func (p *tab) sees(texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
-		ctx, cancel := context.WithTimeout(p.ctx, 30*time.Second)
-		_, err := chromedp.Run(ctx, chromedp.Poll[bool](fmt.Sprintf("document.body.innerText.toLowerCase().includes(%q)", strings.ToLower(text)),
-			chromedp.WithPollingInterval(50*time.Millisecond)))
+		ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
+		shown := chromedp.Poll[bool](fmt.Sprintf("document.body?.innerText.toLowerCase().includes(%q)", strings.ToLower(text)),
+			chromedp.WithPollingInterval(50*time.Millisecond),
+			chromedp.WithPollingTimeout(testwait.Timeout))
+		_, err := chromedp.Run(ctx, shown)
+		for err != nil && ctx.Err() == nil { // a change of user reloads the page, which interrupts the poll
+			_, err = chromedp.Run(ctx, shown)
+		}
 		cancel()
 		if err != nil {
 			p.t.Fatalf("the page does not show %q: %v\nbut: %.3000s", text, err, p.text())
@@ -150,10 +157,11 @@ func (p *tab) click(name string) {
 			return [r.left + r.width / 2, r.top + Math.min(r.height / 2, 12)];
 		}
 	})()`, name)
-	ctx, cancel := context.WithTimeout(p.ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
 	defer cancel()
 	for missed := true; missed; {
-		at, err := chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond)))
+		at, err := chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond),
+			chromedp.WithPollingTimeout(testwait.Timeout)))
 		if err != nil {
 			p.t.Fatalf("there is nothing to click named %q: %v\nbut: %.3000s", name, err, p.text())
 		}

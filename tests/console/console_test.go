@@ -45,6 +45,8 @@ func TestConsole(t *testing.T) {
 	browser, bin := newBrowser(t), proctest.Build(t)
 	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin)) })
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })
+	t.Run("HotKeys", func(t *testing.T) { testHotKeys(t, browser, newSite(t, bin)) })
+	t.Run("Reconnect", func(t *testing.T) { testReconnect(t, browser, newSite(t, bin)) })
 	t.Run("Prompt", func(t *testing.T) { testPrompt(t, browser, newSite(t, bin)) })
 	t.Run("MovingButton", func(t *testing.T) { testMovingButton(t, browser) })
 	t.Run("AddAndSearch", func(t *testing.T) { testAddAndSearch(t, browser, newSite(t, bin)) })

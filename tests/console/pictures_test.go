@@ -16,7 +16,7 @@ var pictures = flag.String("pictures", "", "write a picture of each view to this
 // TestPictures makes the pictures of docs/operate/console.md from the example's data.
 func TestPictures(t *testing.T) {
 	if *pictures == "" {
-		t.Skip("wants -args -pictures FOLDER")
+		t.Skip("run by make console-pictures")
 	}
 	browser, bin := newBrowser(t), proctest.Build(t)
 	s := newSite(t, bin)
@@ -35,7 +35,7 @@ func TestPictures(t *testing.T) {
 	// The charts want a minute of customers.
 	p.awaits("fetch('history').then(r => r.json()).then(h => h.points?.length >= 40)")
 	p.open(s.url)
-	shot("now", "now", "Sample again", "From ", "Sums up")
+	shot("now", "now", "Sample again", "From ", "rl_gcra")
 	shot("functions", "functions", "coupons_take")
 	p.open(s.url + "#/functions/coupons_take")
 	p.click("Profile lines")

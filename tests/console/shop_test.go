@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // stock has a mistake: some callers say nothing of how many there are.
@@ -56,7 +57,7 @@ func openShop(t *testing.T, s *site) {
 		defer close(done)
 		defer c.Close()
 		random := rand.New(rand.NewPCG(1, 2))
-		tick := time.NewTicker(20 * time.Millisecond)
+		tick := time.NewTicker(testwait.Workload(20 * time.Millisecond))
 		defer tick.Stop()
 		for i := 0; ; i++ {
 			select {

@@ -16,6 +16,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // clients is how many work at once.
@@ -56,7 +57,7 @@ type client struct {
 }
 
 func newClient(index int) *client {
-	return &client{index: index, rng: rand.New(rand.NewPCG(uint64(index), 31)), model: newModel(), seen: map[string]int64{}}
+	return &client{index: index, rng: rand.New(rand.NewPCG(testseed.First()+uint64(index), 31)), model: newModel(), seen: map[string]int64{}}
 }
 
 func counter(i int) string { return "counter:" + strconv.Itoa(i) }

@@ -14,14 +14,15 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var rounds = flag.Int("rounds", 9, "how often the server is killed")
 
 // start runs the server and waits until it has loaded its store.
-func start(t *testing.T, binary, dir, policy string) *proctest.Process {
+func start(t *testing.T, binary, dir, policy string, args ...string) *proctest.Process {
 	t.Helper()
-	s := proctest.StartNode(t, binary, "--dir", dir, "--appendfsync", policy, "--set", "enable-debug-command=local")
+	s := proctest.StartNode(t, binary, append(args, "--dir", dir, "--appendfsync", policy, "--set", "enable-debug-command=local")...)
 	s.Dial().Do("FUNCTION LOAD REPLACE", ledger.Shelf)
 	return s.Process
 }
@@ -38,9 +39,9 @@ func TestKillLosesNothing(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			dir, all := t.TempDir(), newClients()
-			rng, rounds := rand.New(rand.NewPCG(uint64(p), 33)), (n+len(policies)-1-p)/len(policies)
+			rng, rounds := rand.New(rand.NewPCG(testseed.First()+uint64(p), 33)), (n+len(policies)-1-p)/len(policies)
 			for round := range rounds {
-				s := start(t, binary, dir, policy)
+				s := start(t, binary, dir, policy, proctest.ThreadsIf(round%3 == 1)...)
 				verify(t, s, all, fmt.Sprintf("%s, round %d", policy, round))
 				if round%8 == 7 {
 					s = flushAll(t, s, all, binary, dir, policy, rng.IntN(2) == 0)

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // awaitDeadline waits until the shelf of the selected database has been woken.
 func awaitDeadline(conn *respclient.Client) error {
-	for end := time.Now().Add(30 * time.Second); ; {
+	for end := time.Now().Add(testwait.Timeout); ; {
 		v, err := conn.Do("SHELF.STATE", "shelf")
 		if err != nil || v.String() == "idle" {
 			return err

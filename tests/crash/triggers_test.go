@@ -9,11 +9,13 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // TestCallbacksCommitOnce kills the server while triggers, timers, a cron job and a consumer run.
 func TestCallbacksCommitOnce(t *testing.T) {
-	binary, dir, books, rng := proctest.Build(t), t.TempDir(), ledger.New(1), rand.New(rand.NewPCG(1, 40))
+	seed := testseed.First() + 1
+	binary, dir, books, rng := proctest.Build(t), t.TempDir(), ledger.New(seed), rand.New(rand.NewPCG(seed, 40))
 	for round := range *rounds/2 + 2 {
 		s := start(t, binary, dir, []string{"always", "everysec", "no"}[round%3])
 		c, err := respclient.Dial(t.Context(), s.Addr)

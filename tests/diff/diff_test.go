@@ -3,14 +3,13 @@ package diff
 
 import (
 	"flag"
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 var (
@@ -28,7 +27,7 @@ func firstSeed() uint64 {
 
 // rareSeeds are rounds that reach a difference from Redis 8.8 which short runs miss. Every run includes them.
 var rareSeeds = []uint64{
-	1798246677928129441, // coordinates near zero in the reply of a script: see roundCoordinates
+	1798246677928129441, // coordinates near zero in the reply of a script: see fixedCoordinate
 	1798246745630062006, // entries added to a node that has only deleted ones: see sameStream
 }
 
@@ -36,6 +35,7 @@ var rareSeeds = []uint64{
 const roundLen = 600
 
 func TestSameReplies(t *testing.T) {
+	t.Setenv("LC_ALL", "C") // the peers' SORT ALPHA follows the locale
 	bin := proctest.Build(t)
 	own := proctest.Start(t, bin, "--set", "enable-debug-command=yes")
 	for _, peer := range redistest.Peers {
@@ -75,39 +75,33 @@ func (p *pair) round(t *testing.T, seed uint64) bool {
 	for len(list) < roundLen {
 		list = append(list, g.next()...)
 	}
-	d, err := p.run(append(setup[:len(setup):len(setup)], list...))
+	c := newComparer(p.peer)
+	d, err := p.run(c, slices.Concat(setup, list))
 	if err == nil && d == nil {
 		var show [][]string
 		if show, err = p.contents(); err == nil {
-			d, err = p.run(show)
+			d, err = p.run(c, show)
 			list = append(list, show...)
 		}
 	}
-	if err != nil {
-		t.Errorf("seed %d: %v", seed, err)
-		return false
-	}
-	if d == nil {
-		return true
-	}
-	short, last := p.shrink(setup, list)
-	if last == nil {
-		last = d
-	}
-	var text strings.Builder
-	for _, args := range short {
-		text.WriteString(reply.Line(args) + "\n")
-	}
-	t.Errorf("seed %d, after %s:\n%s%s", seed, limits(setup), text.String(), last)
-	return false
+	return p.passed(t, seed, setup, list, d, err)
 }
 
-func limits(setup [][]string) string {
-	var b strings.Builder
-	for _, args := range setup {
-		if args[0] == "CONFIG" || args[0] == "HELLO" {
-			b.WriteString(reply.Line(args) + "; ")
+// passed takes the result of pair.run. It reports a failure together with the fewest commands that still cause it.
+func (p *pair) passed(t *testing.T, seed uint64, setup, list [][]string, d *difference, err error) bool {
+	t.Helper()
+	f := failure{peer: p.peer.Name, seed: seed, commands: slices.Concat(setup, list)}
+	switch {
+	case err != nil:
+		f.problem = err.Error()
+	case d != nil:
+		f.problem = d.String()
+		if short, last := p.shrink(setup, list); last != nil {
+			f.problem += fmt.Sprintf("\nafter the first %d commands, these suffice:\n%s%s", len(setup), lines(short), last)
 		}
+	default:
+		return true
 	}
-	return b.String()
+	f.report(t)
+	return false
 }

@@ -26,7 +26,7 @@ func dial(addr string) (*connection, error) {
 	return &connection{c, bufio.NewReaderSize(c, 1<<16)}, nil
 }
 
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // do sends commands at once and reads their replies.
 func (c *connection) do(commands [][]string) ([]reply.Value, error) {
@@ -106,7 +106,7 @@ func (d *difference) String() string {
 const batch = 64
 
 // run gives the commands to both servers, over new connections, and returns the first difference.
-func (p *pair) run(commands [][]string) (*difference, error) {
+func (p *pair) run(c *comparer, commands [][]string) (*difference, error) {
 	clients, err := p.dial()
 	if err != nil {
 		return nil, err
@@ -121,12 +121,14 @@ func (p *pair) run(commands [][]string) (*difference, error) {
 	}
 	for from := 0; from < len(commands); from += batch {
 		part := commands[from:min(from+batch, len(commands))]
+		began := time.Now()
 		a, b, err := clients.do(part)
+		c.lag = max(c.lag, time.Since(began))
 		if err != nil {
 			return nil, err
 		}
 		for i, args := range part {
-			if !samePeer(p.peer, args, a[i], b[i]) {
+			if !c.same(args, a[i], b[i]) {
 				return &difference{from + i, args, a[i].String(), b[i].String()}, nil
 			}
 		}
@@ -134,7 +136,7 @@ func (p *pair) run(commands [][]string) (*difference, error) {
 		if err != nil {
 			return nil, err
 		}
-		if x != y && !sameEvents(p.peer, x, y) {
+		if !sameEvents(p.peer, part, x, y) {
 			x, y = firstDifferent(x, y)
 			return &difference{from + len(part) - 1, part[len(part)-1], "event " + x, "event " + y}, nil
 		}
@@ -152,7 +154,7 @@ func (p *pair) contents() (list [][]string, err error) {
 	for db := range 3 {
 		selected := []string{"SELECT", fmt.Sprint(db)}
 		list = append(list, selected, []string{"KEYS", "*"}, []string{"DBSIZE"})
-		// Redis's DBSIZE counts expired keys, such as those of MSETEX with a time in the past, until SCAN or its timer removes them.
+		// Redis's DBSIZE counts expired keys until SCAN or its timer removes them.
 		v, err := c.do([][]string{selected, {"KEYS", "*"}, {"SCAN", "0", "COUNT", "100000"}})
 		if err != nil {
 			return nil, err
@@ -170,7 +172,10 @@ func (p *pair) contents() (list [][]string, err error) {
 			}
 		}
 	}
-	return append(list, []string{"DEBUG", "DIGEST"}), nil
+	if p.peer == redistest.Redis70 { // the digest of later versions prints scores with fewer digits
+		list = append(list, []string{"DEBUG", "DIGEST"})
+	}
+	return list, nil
 }
 
 // shows are the commands that show a whole value, by type; the key's place is left empty.
@@ -184,7 +189,7 @@ func shows() map[string][][]string {
 func (p *pair) shrink(setup, commands [][]string) ([][]string, *difference) {
 	name := ""
 	try := func(part [][]string) *difference {
-		d, err := p.run(slices.Concat(setup, part))
+		d, err := p.run(newComparer(p.peer), slices.Concat(setup, part))
 		if err != nil || d == nil || name != "" && d.args[0] != name {
 			return nil
 		}

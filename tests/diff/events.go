@@ -38,11 +38,13 @@ func (c *connection) untilPong() (string, error) {
 	var b strings.Builder
 	v, err := c.do([][]string{{"PING"}})
 	for err == nil && v[0].Elems[0].Text != "pong" {
-		b.WriteString(v[0].Elems[2].Text + " " + v[0].Elems[3].Text + "\n")
+		b.WriteString(oneLine(v[0].Elems[2].Text+" "+v[0].Elems[3].Text) + "\n")
 		v, err = c.read(1)
 	}
 	return b.String(), err
 }
+
+func oneLine(s string) string { return strings.ReplaceAll(s, "\n", `\n`) }
 
 // firstDifferent returns the first lines in which two texts differ.
 func firstDifferent(a, b string) (string, string) {

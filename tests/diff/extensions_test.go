@@ -25,16 +25,15 @@ func (p *pair) extensions(t *testing.T) {
 		g.peer = p.peer
 		setup := g.setup()
 		if !p.peer.Valkey {
-			classes := []string{"AKEnocSTIV", "EchT", "KoSV", "hI"}[n%4]
+			classes := []string{"AKEnocSTIV", "EchT", "KoSV", "hI"}[(first+n-1)%4]
 			setup = append(setup, listening, []string{"CONFIG", "SET", "notify-keyspace-events", classes})
 		}
 		var list [][]string
 		for range roundLen {
 			list = append(list, strings.Split(step(g), " "))
 		}
-		if d, err := p.run(slices.Concat(setup, list)); err != nil || d != nil {
-			short, last := p.shrink(setup, list)
-			t.Fatalf("seed %d: %v %v\nshortest: %q\n%v", first+n, err, d, short, last)
+		if d, err := p.run(newComparer(p.peer), slices.Concat(setup, list)); !p.passed(t, first+n, setup, list, d, err) {
+			return
 		}
 	}
 }
@@ -94,7 +93,10 @@ func filtered(t *testing.T, addr, name, filter string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return errorCodes(v[1]).Text
+		if v[1].Kind == '-' { // evald words these errors as Redis does
+			return strings.Fields(v[1].Text)[0]
+		}
+		return v[1].Text
 	}
 	for _, line := range []string{"SETNAME " + name, "SETINFO lib-name lib", "SETINFO lib-ver 1", "NO-EVICT on", "NO-TOUCH on",
 		"CAPA redirect"} {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // future is the time of the entries. It keeps the clock out of their IDs.
@@ -37,43 +36,19 @@ func (g *generator) producerStep() [][]string {
 	return append(list, args)
 }
 
-// withoutIdleTimes blanks the idle time of each entry that CLAIM has replied.
-func withoutIdleTimes(v reply.Value) {
-	if len(v.Elems) == 4 && v.Elems[2].Kind == ':' && v.Elems[2].Text != "0" {
-		v.Elems[2].Text = "1"
-	}
-	for _, e := range v.Elems {
-		withoutIdleTimes(e)
-	}
-}
-
 func TestProducersAndClaims(t *testing.T) {
-	p := &pair{redis: redistest.Redis88.Start(t), own: proctest.Start(t, proctest.Build(t))}
-	servers, err := p.dial()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer servers.Close()
+	p := &pair{redis: redistest.Redis88.Start(t), own: proctest.Start(t, proctest.Build(t)), peer: redistest.Redis88}
 	for n, first := 0, firstSeed(); n*roundLen < *commands; n++ {
 		g := newGenerator(first + uint64(n))
-		list := [][]string{{"HELLO", g.pick("2", "3")}, {"FLUSHALL"}, {"CONFIG", "SET", "stream-idmp-maxsize", g.pick("2", "100")},
+		setup := [][]string{{"HELLO", g.pick("2", "3")}, {"FLUSHALL"}, {"CONFIG", "SET", "stream-idmp-maxsize", g.pick("2", "100")},
 			{"XADD", "s", future, "a", "b"}, {"XGROUP", "CREATE", "s", "g", "0"},
 			{"XADD", "s", "IDMP", "p", "0", "*", "a", "b"}} // XINFO shows the producers' fields only after their first use
+		var list [][]string
 		for len(list) < roundLen {
 			list = append(list, g.producerStep()...)
 		}
-		redis, own, err := servers.do(list)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := 1; i < len(list); i++ {
-			if slices.Contains(list[i], "CLAIM") {
-				withoutIdleTimes(redis[i])
-				withoutIdleTimes(own[i])
-			}
-			if !equal(redis[i], own[i]) {
-				t.Fatalf("seed %d, command %d: %q\nredis: %v\nevald: %v", first+uint64(n), i, list[i], redis[i], own[i])
-			}
+		if d, err := p.run(newComparer(p.peer), slices.Concat(setup, list)); !p.passed(t, first+uint64(n), setup, list, d, err) {
+			return
 		}
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -94,7 +94,8 @@ func (r *rights) byFile(_ *testing.T, u *users) (said string, names []string, er
 		if list := u.rules(); !u.one(12) {
 			return list
 		}
-		wrong := strings.ReplaceAll(u.wrong(), "\n", "")
+		// At a NUL, Redis drops the rest of the line and joins the next one to it. evald reports a syntax error.
+		wrong := strings.NewReplacer("\n", "", "\x00", "").Replace(u.wrong())
 		if strings.HasPrefix(wrong, "(") && (wrong == "( )" || !strings.HasSuffix(wrong, ")")) {
 			wrong = "(nothing)" // a bracket that is not closed in its word may end Redis 7.0.15
 		}
@@ -147,7 +148,7 @@ func (r *rights) byConfiguration(t *testing.T, u *users) (said string, names []s
 		return said, nil, err
 	}
 	t.Cleanup(own.Kill)
-	if err := own.Ready(20*time.Second, "AUTH", "admin", "admin"); err != nil {
+	if err := own.Ready(testwait.Timeout, "AUTH", "admin", "admin"); err != nil {
 		return said, nil, err
 	}
 	r.pair = &pair{redis: redistest.Start(t, "--include", file, "--enable-debug-command", "yes"), own: own.Addr}

@@ -95,13 +95,14 @@ func (r *rights) round(t *testing.T, seed uint64) {
 	if err == nil && names != nil {
 		err = r.compare(t, names, newCalls(seed, r.specs))
 	}
+	if err == nil {
+		return
+	}
+	r.failed++
+	failure{peer: "redis70", seed: seed, problem: fmt.Sprintf("after\n%s\n%v", said, err)}.report(t)
 	var lost net.Error
-	switch {
-	case errors.As(err, &lost) || errors.Is(err, io.EOF):
-		t.Fatalf("seed %d: a server is gone after\n%s\n%v", seed, said, err)
-	case err != nil:
-		r.failed++
-		t.Errorf("seed %d, after\n%s\n%v", seed, said, err)
+	if errors.As(err, &lost) || errors.Is(err, io.EOF) {
+		t.Fatal("a server is gone")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
@@ -108,22 +109,30 @@ func (s *secrets) round(seed uint64) bool {
 		}
 	}
 	before := s.protected(patterns)
+	c := newComparer(redistest.Peer{Name: "evald"})
+	var sent [][]string
+	fail := func(format string, args ...any) bool {
+		failure{c.peer.Name, seed, sent, fmt.Sprintf(format, args...)}.report(s.t)
+		return false
+	}
 	for range callsInSecret / 50 {
 		var list [][]string
 		for range 50 {
 			list = append(list, s.call())
 		}
 		a, b := s.do(s.user, list...)
-		for i := range list {
-			if x, y := leaves(nil, a[i]), leaves(nil, b[i]); !slices.Equal(x, y) {
-				s.t.Errorf("seed %d: to %s the reply depends on the keys of others: %s\n%q\n%q", seed, patterns, reply.Line(list[i]), x, y)
-				return false
+		sent = append(sent, list...)
+		for i, args := range list {
+			if args[0] == "EVAL" {
+				args = args[3:] // see call
+			}
+			if !equal(a[i], b[i]) && !c.same(args, a[i], b[i]) {
+				return fail("to %s the reply depends on the keys of others: %s\n%s\n%s", patterns, reply.Line(list[i]), a[i], b[i])
 			}
 		}
 		if after := s.protected(patterns); after != before {
 			was, is := firstDifferent(before, after)
-			s.t.Errorf("seed %d: %s has changed the keys of others from\n%s\nto\n%s\nby one of\n%s", seed, patterns, was, is, lines(list))
-			return false
+			return fail("%s has changed the keys of others from\n%s\nto\n%s\nby one of\n%s", patterns, was, is, lines(list))
 		}
 	}
 	return true
@@ -174,14 +183,6 @@ func (s *secrets) protected(patterns []string) string {
 				fmt.Fprintf(&b, "%d %q %x %s\n", db, key, v[0].Text, v[1].Text)
 			}
 		}
-	}
-	return b.String()
-}
-
-func lines(list [][]string) string {
-	var b strings.Builder
-	for _, args := range list {
-		b.WriteString(reply.Line(args) + "\n")
 	}
 	return b.String()
 }

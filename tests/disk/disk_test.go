@@ -17,6 +17,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 	mb = 1 << 20
 
 	recoveryTime = time.Minute      // from deleting the data until writes are accepted
-	replyTime    = 30 * time.Second // for a pipeline, a start, a shutdown or an election
+	replyTime    = testwait.Timeout // for a pipeline, a start, a shutdown or an election
 )
 
 func build(t *testing.T) string { return proctest.Build(t) }
@@ -289,13 +290,13 @@ func (s *service) want(want string, args ...string) {
 // within polls until done returns true. All nodes must keep running.
 func (s *service) within(limit time.Duration, what string, done func() bool) {
 	s.t.Helper()
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for late := time.Now().Add(limit); !done(); <-poll.C {
-		if s.checkRunning(); time.Now().After(late) {
-			s.t.Fatalf("waited %v for %s", limit, what)
+	for range testwait.PollsWithin(limit) {
+		if done() {
+			return
 		}
+		s.checkRunning()
 	}
+	s.t.Fatalf("waited %v for %s", limit, what)
 }
 
 const valueBytes = 32 * kb
@@ -331,7 +332,7 @@ func (s *service) untilFull(write func() (accepted bool)) {
 		for write() {
 			last = time.Now()
 		}
-		return time.Since(last) > 500*time.Millisecond
+		return time.Since(last) > testwait.Workload(500*time.Millisecond)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/client"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 func TestQueueDrainsOnAFullDisk(t *testing.T) {
@@ -57,8 +58,10 @@ func TestQueueDrainsOnAFullDisk(t *testing.T) {
 func TestScriptsLeaveRoomForDeletions(t *testing.T) {
 	t.Parallel()
 	s := serve(t, build(t), []int{32 * mb})
+	const free = mb + mb/2 // the ballast, and what fillFromOutside leaves
 	keys, added := s.fillFromOutside(), 0
 	for ; ; added++ {
+		proctest.LeaveFree(t, s.dirs[0], free) // a compaction that ran while the disk was filled returns its space later
 		r := s.do("EVAL", "#!lua flags=allow-oom\n"+onlyAdd, "1", fmt.Sprint("more:", added), noise()[added*1000:][:1000])
 		if r.refused() && added > 0 {
 			break
@@ -66,7 +69,7 @@ func TestScriptsLeaveRoomForDeletions(t *testing.T) {
 			t.Fatalf("write %d: %v", added, r.err)
 		}
 	}
-	if free := mb + mb/2; added*1000 > free*2/5 { // the ballast, and what fillFromOutside leaves
+	if added*1000 > free*2/5 {
 		t.Fatalf("scripts added %d bytes, want about a third of the %d that were free", added*1000, free)
 	}
 	s.want(strconv.Itoa(len(keys)), append([]string{"DEL"}, keys...)...)

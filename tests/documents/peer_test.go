@@ -27,7 +27,7 @@ func catalog(records int) string {
 // TestAgainstValkeyJSON exchanges DUMP payloads in both directions, prints their memory, and replicates.
 func TestAgainstValkeyJSON(t *testing.T) {
 	if *module == "" {
-		t.Skip("needs valkey-json: make bench NAME=json")
+		t.Skip("needs valkey-json: make valkey-json")
 	}
 	ours, _ := serve(t, proctest.Build(t), "--in-memory")
 	theirs := dial(t, redistest.StartServer(t, *valkey, "--loadmodule", *module))

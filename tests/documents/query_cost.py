@@ -17,7 +17,9 @@ import numpy as np  # noqa: E402
 import redis  # noqa: E402
 
 VECTORS, DIMENSIONS, DOCUMENTS, WORDS = 100_000, 768, 300_000, 60
+TEXT = "text | evald | other evald | to other"
 random = np.random.default_rng(1)
+tables = {}
 
 
 @contextlib.contextmanager
@@ -88,9 +90,17 @@ def alternate(inputs, *functions):
     return [statistics.median(t) for t in times], results
 
 
-def row(name, ours, theirs, unit):
-    """Prints two costs. The ratio is above 1 if evald is better."""
-    print(f"| {name} | {ours:.3g} {unit} | {theirs:.3g} {unit} | {theirs / ours:.2f}x |", flush=True)
+def record(header, *cells):
+    tables.setdefault(header, []).append(" | ".join(map(str, cells)))
+
+
+def row(name, ours, theirs, unit, header="vectors | evald | peer | to peer"):
+    """Records two costs. The ratio is above 1 if evald is better."""
+    record(header, name, f"{ours:.3g} {unit}", f"{theirs:.3g} {unit}", f"{theirs / ours:.2f}x")
+
+
+def memory(client, name):
+    record("data | MB", name, client.info("memory")["used_memory"] >> 20)
 
 
 def knn(index, vector, options=""):
@@ -134,7 +144,7 @@ def writer_during(client, name, request, prefix):
         shares.append(len(times) / len(alone))
         tails.append(1000 * np.quantile(times, 0.99))
     share, tail = statistics.median(shares), statistics.median(tails)
-    print(f"writer during {name}: {share:.2f}x of its rate alone, p99 {tail:.2f} ms", flush=True)
+    record("writer during | to its rate alone | p99 ms", name, f"{share:.2f}x", f"{tail:.2f}")
 
 
 def vectors(binary):
@@ -165,9 +175,9 @@ def vectors(binary):
             row(f"{name}, recall {recalls[0]:.3f} and {recalls[1]:.3f}", *times, "ms")
 
         load(client, ((f"v:{i}", {"v": v.tobytes()}) for i, v in enumerate(data)))
-        memory = client.info("memory")["used_memory"]
+        memory(client, "vectors")
         build(client, "flat", "SCHEMA", "v", "VECTOR", "FLAT", 6, *field)
-        print(f"memory: {memory >> 20} MB, with the index {client.info('memory')['used_memory'] >> 20} MB")
+        memory(client, "with an exact index")
         times, found = alternate(queries[:31], search("flat"), scan)
         assert found[0] == found[1], "the exact search is not exact"
         row("exact KNN against numpy", *times, "ms")
@@ -175,7 +185,7 @@ def vectors(binary):
         client.execute_command("FT.DROPINDEX", "flat")
 
         ours = build(client, "graph", "SCHEMA", "v", "VECTOR", "HNSW", 10, *field, "M", 16, "EF_CONSTRUCTION", 100)
-        print(f"memory with a graph: {client.info('memory')['used_memory'] >> 20} MB")
+        memory(client, "with an HNSW index")
         peer, start = hnswlib.Index("cosine", DIMENSIONS), time.process_time()
         peer.init_index(VECTORS, M=16, ef_construction=100)
         peer.set_num_threads(1)
@@ -212,7 +222,7 @@ def text(binary, previous):
     with serve(binary) as client, serve(previous) as old:
         for c in client, old:
             load(c, documents)
-        row("building the text index", build(client, "i", *schema), build(old, "i", *schema), "CPU s")
+        row("building the text index", build(client, "i", *schema), build(old, "i", *schema), "CPU s", TEXT)
         queries = {
             "a common word": [words[0]],
             "an OR of eight words": ["|".join(words[:8])],
@@ -223,7 +233,7 @@ def text(binary, previous):
                 [query] * 11, *(lambda q, c=c: c.execute_command("FT.SEARCH", "i", *q) for c in (client, old))
             )
             assert replies[0][0][0] == replies[1][0][0], "the totals differ"
-            row(f"{name}, {replies[0][0][0]:,} hits", *times, "ms")
+            row(f"{name}, {replies[0][0][0]:,} hits", *times, "ms", TEXT)
         writer_during(client, "the OR of eight words", ["FT.SEARCH", "i", *queries["an OR of eight words"]], "d:")
         writer_during(
             client,
@@ -238,3 +248,5 @@ if __name__ == "__main__":
         vectors(sys.argv[1])
     if os.environ.get("ONLY") != "vectors":
         text(sys.argv[1], sys.argv[2])
+    for header, rows in tables.items():
+        print(f"\n| {header} |", "|---" * len(header.split("|")) + "|", *(f"| {r} |" for r in rows), sep="\n")

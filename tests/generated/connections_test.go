@@ -119,7 +119,7 @@ func over(run runner, kind string, addrs ...string) runner {
 		var args object
 		if r.Op == "connect" && json.Unmarshal(r.Args, &args) == nil {
 			if args["address"] != nil || args["pool"] != nil {
-				t.Skip("the scenario sets up its own connection")
+				t.Skip("not applicable: the scenario sets up its own connection")
 			}
 			args["over"] = c
 			r.Args, _ = json.Marshal(args)

@@ -4,7 +4,6 @@ package generated
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -67,19 +65,7 @@ func quiz(t *testing.T, application func(port string) *exec.Cmd) {
 			t.Log(log.String())
 		}
 	})
-	deadline := time.After(30 * time.Second)
-	for poll := time.NewTicker(50 * time.Millisecond); ; {
-		if conn, err := net.Dial("tcp", addr); err == nil {
-			conn.Close()
-			poll.Stop()
-			break
-		}
-		select {
-		case <-poll.C:
-		case <-deadline:
-			t.Fatal("the application does not listen")
-		}
-	}
+	proctest.DialWhenUp(t, addr).Close()
 
 	jar, _ := cookiejar.New(nil)
 	call := func(method, path string, status int, want string) {

@@ -12,6 +12,7 @@ const admin = async (...words) => (await fetch(url, { method: 'POST', headers: {
 await admin('FUNCTION', 'LOAD', `#!lua name=t
   redis.register_function('add', function(keys) return redis.call('INCR', keys[1]) end)
   redis.register_function('odd', function() return {'é\\255', '1234567890123456', 2^60, redis.status_reply('OK')} end)
+  redis.register_function('late', function(keys, args) redis.call('INCR', keys[1]) return redis.error_reply(args[1]) end)
   redis.register_function('refuse', function() return redis.error_reply('MINE no') end)`);
 
 assert.deepEqual([...await call('odd', [], [], false)], ['é\udcff', '1234567890123456', '1152921504606846976', 'OK']);
@@ -27,6 +28,18 @@ for (const [i, fault] of faults.entries()) {
   assert.equal(await overHttp({ url, token, fetch: lossy })('add', ['n'], [], false), i + 1);
   assert.equal(attempts, 2);
 }
+// A function's own error is no reason to send it again, whatever its code. After a lost response, the call id prevents a second run.
+for (const code of ['TRYAGAIN', 'LOADING', 'CLUSTERDOWN', 'UNCONFIRMED', 'BUSY', 'NOAUTH', 'WRONGPASS']) {
+  const statuses = [], message = `${code} mine`;
+  const counted = async (...args) => fetch(...args).then((response) => (statuses.push(response.status), response));
+  await assert.rejects(overHttp({ url, token, fetch: counted })('late', [code], [message], false), { message });
+  assert.deepEqual([statuses, await admin('GET', code)], [[400], { result: '1' }]);
+}
+let sent = 0;
+const losesFirst = async (...args) => fetch(...args).then((response) => (sent++ === 0 ? faults[0]() : response));
+await assert.rejects(overHttp({ url, token, fetch: losesFirst })('late', ['lost'], ['TRYAGAIN mine'], false), /TRYAGAIN mine/);
+assert.deepEqual(await admin('GET', 'lost'), { result: '1' });
+
 let attempts = 0;
 const revoked = async (...args) => (attempts++ === 0 ? fetch(...args).then(faults[0]) : Response.json({ error: 'WRONGPASS x' }, { status: 401 }));
 await assert.rejects(overHttp({ url, token, fetch: revoked })('add', ['n'], [], false), UnknownOutcomeError);

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // scenarioCache is a cache, and the gets that run in the background. scenarios/cache.txt describes the operations.
@@ -90,7 +91,7 @@ func cacheOperations() map[string]operation {
 		}),
 		"cache.join": op(func(ctx context.Context, cache *scenarioCache, c cacheCall) (any, error) {
 			cache.start(ctx, "join", c.Key, c.load)
-			<-time.After(20 * time.Millisecond)
+			time.Sleep(testwait.Workload(20 * time.Millisecond))
 			return nil, nil
 		}),
 		"cache.finish": op(func(_ context.Context, cache *scenarioCache, _ struct{}) (any, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/client"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 type worker struct {
@@ -66,7 +67,10 @@ func handleJob(job context.Context, rdb redis.UniversalClient, j client.Job) err
 	default:
 		return nil
 	}
-	for rdb.Exists(ctx, "finish").Val() == 0 {
+	for range testwait.Polls() {
+		if rdb.Exists(ctx, "finish").Val() != 0 {
+			return nil
+		}
 		select {
 		case <-job.Done():
 			rdb.RPush(ctx, "told", j.ID)
@@ -74,8 +78,8 @@ func handleJob(job context.Context, rdb redis.UniversalClient, j client.Job) err
 				return nil
 			}
 			return context.Cause(job)
-		case <-time.After(5 * time.Millisecond):
+		default:
 		}
 	}
-	return nil
+	return errors.New("the scenario has not let the job finish")
 }

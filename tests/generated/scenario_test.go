@@ -44,6 +44,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // request asks a runner to apply Op to the object Self. If As is set, the runner keeps the result under that name.
@@ -178,7 +179,7 @@ func slowServer(t *testing.T, addr string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	turns, ctx := time.Tick(2*time.Millisecond), t.Context()
+	turns, ctx := time.Tick(testwait.Workload(2*time.Millisecond)), t.Context()
 	forward := func(to, from net.Conn) {
 		defer to.Close()
 		for lines := bufio.NewReader(from); ctx.Err() == nil; {
@@ -224,15 +225,16 @@ var (
 
 func (p *play) step(line string) {
 	line, repeat := strings.CutPrefix(line, "eventually ")
-	for start := time.Now(); ; <-time.After(2 * time.Millisecond) {
-		wrong := p.attempt(line)
-		if wrong == nil {
+	var wrong []byte
+	for range testwait.Polls() {
+		if wrong = p.attempt(line); wrong == nil {
 			return
 		}
-		if !repeat || time.Since(start) > time.Minute {
-			p.t.Fatalf("%s\ngot %s", line, wrong)
+		if !repeat {
+			break
 		}
 	}
+	p.t.Fatalf("%s\ngot %s", line, wrong)
 }
 
 // attempt plays a step once. It returns the result that does not match, if there is one.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const (
@@ -84,7 +85,7 @@ func (tr trial) run(t *testing.T, addr string, length time.Duration) (*bystander
 	}
 	b := &bystander{stop: make(chan struct{}), done: make(chan struct{})}
 	go b.ask(asker)
-	<-time.After(length) // how long the bystander asks
+	time.Sleep(testwait.Workload(length)) // how long the bystander asks
 	start := time.Now()
 	if reply := text(killer, tr.kill...); reply != "OK" {
 		t.Fatalf("%s: %v: %s", tr.name, tr.kill, reply)
@@ -160,7 +161,7 @@ func testKill(t *testing.T, concurrency string) {
 	goal := bystanderGoal
 	b := &bystander{stop: make(chan struct{}), done: make(chan struct{})}
 	go b.ask(proctest.DialClient(t, addr))
-	<-time.After(5 * length)
+	time.Sleep(testwait.Workload(5 * length))
 	close(b.stop)
 	<-b.done
 	// Where the machine itself is slower than the goal, nothing can be told from it.

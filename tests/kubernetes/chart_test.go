@@ -151,6 +151,7 @@ func TestRefusedValues(t *testing.T) {
 		"resources: {limits: {memory: 2Gi}}": "at least resources.requests.memory",
 		"storage: {size: big}":               "/storage/size",
 		"secretName: No_Name":                "/secretName",
+		"{shards: 1, clientMode: sentinel}":  "shards need clientMode",
 		"replicas: 2":                        "replicas",
 		"enabled: 'false'":                   "/enabled",
 		"nameOverride: a.b":                  "/nameOverride",
@@ -286,5 +287,14 @@ func TestClientServiceHasOnlyReadyPods(t *testing.T) {
 	if got, want := asJSON(field(r["Service/evald-client"], "spec")),
 		`{"ports":[{"name":"redis","port":6379},{"name":"sentinel","port":26379}],"selector":{"app":"evald"}}`; got != want {
 		t.Errorf("the client Service among %v is %s, want %s", slices.Sorted(maps.Keys(r)), got, want)
+	}
+}
+
+func TestReplicasAndClientMode(t *testing.T) {
+	got := asJSON(render(t, *chart, "{replicas: 5, clientMode: standalone}"))
+	for _, want := range []string{`"replicas":5`, "-4.evald.$(NS).svc:6379", `"EVALD_CLUSTER_CLIENT_MODE","value":"standalone"`} {
+		if !strings.Contains(strings.Join(strings.Fields(got), ""), want) {
+			t.Errorf("no %s in %s", want, got)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var (
@@ -223,13 +224,15 @@ func (c *cluster) await(what string, done func() bool) {
 	if !*realTime {
 		limit /= 4
 	}
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for start := time.Now(); !done(); <-poll.C {
-		if time.Since(start) > limit || c.t.Failed() {
-			c.t.Fatalf("gave up waiting for %s", what)
+	for range testwait.PollsWithin(limit) {
+		if done() {
+			return
+		}
+		if c.t.Failed() {
+			break
 		}
 	}
+	c.t.Fatalf("gave up waiting for %s", what)
 }
 
 // awaitReady waits until exactly these pods are ready.

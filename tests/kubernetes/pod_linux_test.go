@@ -22,6 +22,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 type pod struct {
@@ -192,11 +193,11 @@ func (p *pod) command(args ...string) *exec.Cmd {
 // watch repeats a probe, and reports each success, and each failure from the threshold on.
 func (p *pod) watch(ctx context.Context, pr probe, scale func(time.Duration) time.Duration, report func(ok bool)) {
 	failures := 0
-	for wait := pr.InitialDelaySeconds; ; wait = cmp.Or(pr.PeriodSeconds, 10) {
+	for delay := pr.InitialDelaySeconds; ; delay = cmp.Or(pr.PeriodSeconds, 10) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(scale(seconds(wait))):
+		case <-time.After(testwait.Workload(scale(seconds(delay)))):
 		}
 		if failures++; p.probe(pr) == nil {
 			failures = 0

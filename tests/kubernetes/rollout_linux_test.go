@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A client connects through the client Service, and again after an error. It follows redirects, which only shards send.
@@ -56,7 +57,7 @@ func (cl *client) do(args ...string) (v resp.Value, err error) {
 func (cl *client) dial(address, port string) (err error) {
 	cl.close()
 	// The timeout that docs/operate/cluster.md recommends.
-	if cl.socket, err = net.DialTimeout("tcp", net.JoinHostPort(address, port), 600*time.Millisecond); err != nil {
+	if cl.socket, err = net.DialTimeout("tcp", net.JoinHostPort(address, port), testwait.Workload(600*time.Millisecond)); err != nil {
 		return err
 	}
 	cl.conn = respclient.New(cl.socket)

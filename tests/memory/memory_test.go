@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const (
@@ -168,7 +169,7 @@ func (h hostile) run(t *testing.T, addr string, c *respclient.Client, bound int)
 			t.Fatalf("%s: PING: %s", h.name, answer)
 		}
 		slowest = max(slowest, time.Since(asked))
-		if h.ends == killed && time.Since(start) > time.Second {
+		if h.ends == killed && time.Since(start) > testwait.Workload(time.Second) {
 			asked = time.Now()
 			if answer := text(c, "SCRIPT", "KILL", "FORCE"); answer != "OK" {
 				t.Fatalf("%s: SCRIPT KILL: %s", h.name, answer)

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
@@ -18,7 +17,6 @@ type conn struct{ *proctest.Conn }
 
 func dial(t testing.TB, addr string) conn {
 	c := proctest.Dial(t, addr)
-	c.Timeout = 30 * time.Second
 	return conn{c}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/evaldtest/disk"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server"
 )
 
@@ -48,7 +49,7 @@ func (c conn) besidePings(args ...string) (text string, longest time.Duration) {
 		select {
 		case <-done:
 			return proctest.Text(c.Receive()), longest
-		case <-time.After(time.Millisecond):
+		case <-time.After(testwait.Workload(time.Millisecond)):
 			began := time.Now()
 			other.Try("PING")
 			longest = max(longest, time.Since(began))

@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var roaringModule = flag.String("roaring", "", "the `path` of libredis-roaring.so")
@@ -28,7 +29,7 @@ func redisRoaring(t *testing.T, args ...string) conn {
 	return dial(t, redistest.Redis88.Start(t, append(args, "--loadmodule", *roaringModule, "--repl-diskless-sync-delay", "0")...))
 }
 
-// The replies are those of redis-roaring 1.7.3.
+// The replies are those of redis-roaring at its tag v1.7.4, which reports the version 1.7.3.
 const roaringReplies = `R.SETBIT a 2147483647 1 => 0
 	TYPE a => reroaring
 	R.SETBIT a 4294967296 1 => ERR invalid offset: must be an unsigned 32 bit integer
@@ -222,7 +223,7 @@ func (m *bitmapModel) dumped(c conn, key string) *roaring64.Bitmap {
 
 func TestRoaringAgainstTheLibrary(t *testing.T) {
 	c := serve(t)
-	for seed := range uint64(*seeds) {
+	for seed := range testseed.Range(uint64(*seeds)) {
 		m := newBitmapModel(seed)
 		m.start(c)
 		for step := 0; step < 500 && !t.Failed(); step++ {
@@ -272,7 +273,7 @@ func TestRoaringCorruptPayloads(t *testing.T) {
 func TestRoaringAgainstTheModule(t *testing.T) {
 	theirs, ours := redisRoaring(t), serve(t)
 	theirs.play(roaringReplies)
-	for seed := range uint64(*seeds) {
+	for seed := range testseed.Range(uint64(*seeds)) {
 		m := newBitmapModel(seed)
 		m.start(theirs, ours)
 		for step := 0; step < 500 && !t.Failed(); step++ {

@@ -20,6 +20,7 @@ import (
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
 )
 
@@ -220,7 +221,7 @@ func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint6
 	s := evaldtest.StartWith(t, evaldtest.Options{Log: slog.New(slog.DiscardHandler), Time: time.Unix(2e9, 0), // nothing expires
 		Config: map[string]string{"enable-debug-command": "yes"}})
 	c := dial(t, s.Addr())
-	for seed := range uint64(*seeds) {
+	for seed := range testseed.Range(uint64(*seeds)) {
 		c.Try("FLUSHALL")
 		next := start(seed)
 		for range steps {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 type sample struct {
@@ -125,7 +127,7 @@ func (c conn) wantSamples(want []sample, line string) {
 func TestSeriesAgainstModel(t *testing.T) {
 	s, c := serveOnDisk(t)
 	plain := aggregators[:len(aggregators)-1] // twa is compared with recorded replies
-	for seed := range uint64(3 * *seeds) {
+	for seed := range testseed.Range(uint64(3 * *seeds)) {
 		r, model, last := rand.New(rand.NewPCG(seed, 52)), map[int]float64{}, 0
 		rule := rangeQuery{to: math.MaxInt, bucket: 5 + r.IntN(60), align: r.IntN(99), aggregator: plain[r.IntN(len(plain))]}
 		c.play(fmt.Sprintf("FLUSHALL => OK\nTS.CREATE d CHUNK_SIZE 48 => OK\nTS.CREATE s CHUNK_SIZE %d ENCODING %s => OK\n"+
@@ -162,7 +164,7 @@ func TestSeriesAgainstModel(t *testing.T) {
 				c.Want(want, fmt.Sprint("TS.ADD s ", time, value, " ON_DUPLICATE ", policy))
 				last = max(last, time)
 			}
-			if step == 800 && seed < 2 {
+			if step == 800 && seed < testseed.First()+2 {
 				s.Restart()
 				c = dial(t, s.Addr())
 			}

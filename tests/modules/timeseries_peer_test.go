@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var (
@@ -55,7 +56,7 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 			t.Fatalf("%s\n got %.400s\nwant %.400s", line, a, b)
 		}
 	}
-	for seed := range uint64(5 * *seeds) {
+	for seed := range testseed.Range(uint64(5 * *seeds)) {
 		r, last := rand.New(rand.NewPCG(seed, 52)), 0
 		for _, c := range []conn{ours, theirs} {
 			c.Try("FLUSHALL")
@@ -76,6 +77,9 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 				q.reverse = q.reverse && !slices.Contains([]string{"first", "last", "twa"}, q.aggregator)
 				if q.empty = q.empty && !q.reverse; q.aggregator == "twa" { // with filters, its result can overflow
 					q.only, q.small = nil, false
+					if q.empty && q.from < q.align%q.bucket { // 1.12 can omit an empty bucket after one that starts before time 0
+						q.align = 0
+					}
 				} else if q.empty { // 1.12 omits the empty buckets at the ends of a range
 					q.from, q.to = 0, last
 				}

@@ -52,6 +52,30 @@ func TestVectorSet(t *testing.T) {
 	c.Want(c.Try("VSIM v ELE b WITHSCORES WITHATTRIBS"), "VSIM copy ELE b WITHSCORES WITHATTRIBS")
 }
 
+// A filter reads an attribute whatever the others contain.
+func filterBesideOddAttributes(c conn) {
+	deep := strings.Repeat("[", 1100) + strings.Repeat("]", 1100)
+	values := []string{`"\ud83d"`, `"\ude00 \ud83d\ude00"`, `"\x"`, `"\"n\":4,}\\\ud83d"`, `{"n":4,"m":["]\ud83d"]}`, deep, `1.2.3`}
+	for _, odd := range values {
+		for _, attributes := range []string{`{"odd":` + odd + `,"n":3,"l":["a,"]}`, ` { "l" : ["a,"] , "n" : 3 , "odd" : ` + odd + ` } `} {
+			c.Try("DEL odd")
+			c.Want("1", "VADD odd VALUES 2 1 2 a SETATTR", attributes)
+			for filter, want := range map[string]string{`.n == 3 and "a," in .l`: "[a]", ".n == 4": "[]", "1 or .m": "[]"} {
+				if got := c.Try("VSIM odd ELE a FILTER", filter); got != want {
+					c.TB.Errorf("FILTER %s on %.60s = %s, want %s", filter, attributes, got, want)
+				}
+			}
+		}
+	}
+	c.Want("1", "VSETATTR odd a", `{"\ud83d":1,"s":"cut \\\ud83d","o":[{}],"n":3,"open":"`)
+	for filter, want := range map[string]string{`"cut" in .s and .n == 3`: "[a]", "1 or .o": "[]", "1 or .open": "[]"} {
+		c.Want(want, "VSIM odd ELE a FILTER", filter)
+	}
+	c.Want("1", "DEL odd")
+}
+
+func TestFilterBesideOddAttributes(t *testing.T) { filterBesideOddAttributes(serve(t)) }
+
 // nearlyEqual compares two replies, and allows for the rounding of quantized vectors.
 func nearlyEqual(a, b reply.Value) bool {
 	x, errA := strconv.ParseFloat(a.Text, 64)
@@ -127,6 +151,7 @@ func (g vectorCommands) compare(a, b conn, n int, writes bool) {
 func TestVectorSetsAgainstRedis(t *testing.T) {
 	bin, dir, back := proctest.Build(t), t.TempDir(), t.TempDir()
 	theirs, ours := dial(t, redistest.Redis88.Start(t, "--dir", dir, "--repl-diskless-sync-delay", "0")), serve(t)
+	filterBesideOddAttributes(theirs)
 	theirs.play(vectorSetReplies + "\nFLUSHALL => OK")
 	g := vectorCommands{rand.New(rand.NewPCG(1, 2))}
 	for _, protocol := range []string{"3", "2"} {

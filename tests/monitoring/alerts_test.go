@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/server"
 )
@@ -36,7 +37,7 @@ func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
 
 func TestAlerts(t *testing.T) {
 	if !*alerts {
-		t.Skip("runs only with -args -alerts")
+		t.Skip("run by make alerts")
 	}
 	t.Run("server", serverAlerts)
 	t.Run("cluster", clusterAlerts)
@@ -62,7 +63,7 @@ func serverAlerts(t *testing.T) {
 	do, other := connect(t, s.Addr), connect(t, s.Addr)
 	p.fires(t, "EvaldScriptFails", nil, func() { do("EVAL", "error('no')", "0") })
 	p.fires(t, "EvaldScriptKilled", func() { go other("EVAL", "while true do end", "0") }, func() { do("SCRIPT", "KILL") })
-	p.fires(t, "EvaldLoopBusy", nil, func() { do("DEBUG", "SLEEP", "0.1") })
+	p.fires(t, "EvaldLoopBusy", nil, func() { do("DEBUG", "SLEEP", "0.5") }) // the gaps between polls must stay below a tenth
 	p.fires(t, "EvaldClockOffset", func() { do("DEBUG", "CLOCK", "STEP", "60000000") }, nil)
 	p.fires(t, "EvaldLinkDown", func() { do("REPLICAOF", "127.0.0.1", port) }, nil) // its own HTTP port
 	do("REPLICAOF", "NO", "ONE")
@@ -123,7 +124,7 @@ func clusterAlerts(t *testing.T) {
 	last := c.Nodes[3-leader-follower]
 	p.fires(t, "EvaldCommitsSlow", nil, func() {
 		last.Signal(syscall.SIGSTOP)
-		time.AfterFunc(200*time.Millisecond, func() { last.Signal(syscall.SIGCONT) })
+		time.AfterFunc(testwait.Workload(200*time.Millisecond), func() { last.Signal(syscall.SIGCONT) })
 		write()
 	})
 	p.fires(t, "EvaldNoLeader", last.Kill, nil)

@@ -24,7 +24,8 @@ var onlySome = []string{"evald_replica_lag_seconds", "evald_replica_up", "evald_
 func TestMonitoring(t *testing.T) {
 	port := proctest.FreePort(t)
 	c := proctest.StartNode(t, proctest.Build(t), "--set", "http-port="+port, "--set", "trace-endpoint=http://127.0.0.1:1",
-		"--set", "archive-url=file://"+t.TempDir()).Dial()
+		"--set", "archive-url=file://"+t.TempDir(), "--set", "rest-port="+proctest.FreePort(t), "--set", "rest-max-requests=64").Dial()
+	c.Do("FCALL seq_block@id 1 numbers 1") // gives the user a share of the call ids
 	c.Want("MINE x", "EVAL", "redis.call('SET', KEYS[1], 1) return redis.error_reply('MINE x')", "1", "k")
 	c.Do("FUNCTION LOAD", failingConsumer)
 	site := "http://127.0.0.1:" + port

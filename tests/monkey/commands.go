@@ -15,7 +15,7 @@ type generator struct {
 	*vocabulary
 	avoid   func(args []string) bool // commands that are never sent
 	bundled []string                 // functions that come with the server
-	loops   bool                     // libraries may loop while they are loaded: the server stands still for half a second then
+	loops   bool                     // libraries may loop while they are loaded: that blocks the server, see limitLoads
 	again   []string                 // the newest library of a client with loops, which it sends twice
 }
 

@@ -51,7 +51,9 @@ func (c *console) do(args ...string) (resp.Value, error) {
 }
 
 // late tells whether err is that of an answer which did not come in time.
-func late(err error) bool { return err != nil && strings.Contains(err.Error(), "timeout") }
+func late(err error) bool {
+	return err != nil && !refused(err) && strings.Contains(err.Error(), "timeout")
+}
 
 // refused tells whether err is an error reply: the connection goes on.
 func refused(err error) bool {

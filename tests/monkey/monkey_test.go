@@ -89,3 +89,54 @@ func TestOracles(t *testing.T) {
 		}
 	}
 }
+
+// The monkeys' libraries can loop when they are loaded again. That must not look like a hang.
+func TestLoopingReloadIsNoHang(t *testing.T) {
+	w, c := openWorld(t)
+	for _, args := range [][]string{
+		{"CONFIG", "SET", "script-max-runtime", "0"}, // must keep the limit for loads
+		{"FUNCTION", "LOAD", "#!lua name=base\nredis.export{loop=false}"},
+		{"FUNCTION", "LOAD", "#!lua name=user\nlocal base = redis.require('base') while base.loop do end redis.export{}"},
+	} {
+		if _, err := c.do(args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := w.ask(c, w.limit, "FUNCTION", "LOAD", "REPLACE", "#!lua name=base\nredis.export{loop=true}")
+	if !refused(err) || !strings.Contains(err.Error(), "FUNCTION LOAD timeout") {
+		t.Fatalf("got %v, want the load's timeout", err)
+	}
+}
+
+func TestSettleWaitsForBufferedCommands(t *testing.T) {
+	w, leaving := openWorld(t)
+	leaving.c.Send("BLPOP", "none", "0.5")
+	leaving.c.Send("SET", "last", "ran")
+	leaving.c.Send("QUIT")
+	if err := leaving.c.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	c := w.settle()
+	if c == nil {
+		t.Fatal(w.finding)
+	}
+	defer c.close()
+	if v, err := c.do("GET", "last"); err != nil || v.String() != "ran" {
+		t.Fatalf("the server is not at rest: got %q, %v", v, err)
+	}
+}
+
+// openWorld starts a server without monkeys.
+func openWorld(t *testing.T) (*world, *console) {
+	w := newWorld(proctest.Build(t), t.TempDir(), 1, time.Second, nil)
+	if !w.open() {
+		t.Fatal(w.finding)
+	}
+	t.Cleanup(w.kill)
+	c, err := open(w.socket, ample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.close)
+	return w, c
+}

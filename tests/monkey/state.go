@@ -12,16 +12,18 @@ import (
 	"github.com/tidwall/resp"
 )
 
-// settle waits until no script runs, and undoes what the clients have set. It returns nil if there is a finding instead.
+// settle waits until the clients' last commands and scripts have ended, and undoes what they have set. It returns nil if there is a
+// finding instead.
 func (w *world) settle() *console {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*w.limit)
 	defer cancel()
 	for c := stay(ctx, w.socket); c != nil; pause(ctx, 10*time.Millisecond) {
 		_, err := c.do("PING")
 		if err == nil {
+			last := alone(c)
 			_, _ = c.do("CLIENT", "UNPAUSE")
 			_, _ = c.do("DEBUG", "SET-ACTIVE-EXPIRE", "1")
-			if err = w.configure(c); err == nil && stopScripts(c) {
+			if err = w.configure(c); err == nil && stopScripts(c) && last {
 				c.detach()
 				return c
 			}
@@ -36,6 +38,12 @@ func (w *world) settle() *console {
 	}
 	w.hangs("the server does not come to rest when its clients have gone")
 	return nil
+}
+
+// alone reports whether c is the only client. The server still runs the commands that it has received from a client that has gone.
+func alone(c *console) bool {
+	info, err := c.do("INFO", "clients")
+	return err == nil && strings.Contains(info.String(), "\nconnected_clients:1\r")
 }
 
 // stopScripts stops a script or function of a client that has gone, and reports whether none is running. It may go on for ever

@@ -106,7 +106,21 @@ func (w *world) start() {
 	if err := p.Ready(20*w.limit, "AUTH", password); err != nil {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		w.hangs(fmt.Sprintf("refused start: %s %s", first, reason(p.Log())))
+	} else if err := w.limitLoads(); err != nil {
+		w.report("limit the loading of libraries: %v", err)
 	}
+}
+
+// limitLoads lowers the time for which a library's top level may block the server. By default that is up to 2 s, which would count as a
+// hang. One command can reload several libraries, each with four times this limit.
+func (w *world) limitLoads() error {
+	c, err := open(w.socket, ample)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	_, err = c.do("DEBUG", "SET-LOAD-TIMEOUT", fmt.Sprint(w.limit.Milliseconds()/40))
+	return err
 }
 
 func (w *world) kill() {

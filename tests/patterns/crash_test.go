@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // durable are the servers that can be killed and lose nothing: evald as it is, redis-server with an append-only file.
@@ -73,11 +74,7 @@ func (c *crasher) start() {
 	if err := c.running.Start(); err != nil {
 		c.t.Fatal(err)
 	}
-	for deadline := time.Now().Add(20 * time.Second); c.rdb.Ping(ctx).Err() != nil; <-time.After(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatal("the server does not answer")
-		}
-	}
+	testwait.For(c.t, "the server to answer", func() bool { return c.rdb.Ping(ctx).Err() == nil })
 }
 
 func (c *crasher) kill() {
@@ -104,9 +101,7 @@ func (c *crasher) crash(work func(worker int, id string)) {
 	}
 	for range 3 {
 		before := c.calls.Load()
-		for c.calls.Load() < before+1500 {
-			<-time.After(time.Millisecond)
-		}
+		testwait.For(c.t, "1,500 more calls", func() bool { return c.calls.Load() >= before+1500 })
 		c.kill()
 		c.start()
 	}
@@ -132,6 +127,6 @@ func (c *crasher) until(name string, keys []string, args ...any) (v any, calls i
 			c.t.Errorf("%s: %v", name, err)
 			return []any{int64(-9), int64(-9), int64(-9), int64(-9), int64(-9)}, calls
 		}
-		<-time.After(time.Millisecond)
+		time.Sleep(testwait.Workload(time.Millisecond))
 	}
 }

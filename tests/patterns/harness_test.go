@@ -21,6 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
 
@@ -29,11 +30,13 @@ type server struct {
 	name  string
 	addr  string
 	clock int64 // us since 1970, where the tests move the server's clock themselves (evald's DEBUG CLOCK); 0: real time
+
+	preloaded *redisClock // replaces DEBUG CLOCK
 }
 
 var (
 	more     = flag.String("servers", "", "further servers to test: name=host:port,...")
-	realtime = flag.Bool("realtime", false, "run the models on servers whose clock cannot be moved, too")
+	realtime = flag.Bool("realtime", false, "leave Redis its real clock, and run the models on such clocks too")
 	steps    = flag.Int("steps", 2000, "how many calls the model of each area makes")
 	seed     = flag.Uint64("seed", 1, "of the models' random calls; 0: by the clock")
 )
@@ -65,31 +68,40 @@ func startServers() (stop func(), err error) {
 			f()
 		}
 	}
-	start := func(name, binary string, args func(port, dir string) []string) error {
-		addr, f, err := startServer(binary, args)
+	start := func(name, binary string, args func(port, dir string) []string, clock *redisClock) error {
+		s := &server{name: name, preloaded: clock}
+		var env []string
+		if clock != nil {
+			s.clock, env = clock.micros.Load(), clock.env
+		}
+		addr, f, err := startServer(binary, args, env...)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", name, err)
 		}
-		servers, stops = append(servers, &server{name: name, addr: addr}), append(stops, f)
+		s.addr = addr
+		servers, stops = append(servers, s), append(stops, f)
 		return nil
 	}
 	if path, lookErr := exec.LookPath("redis-server"); lookErr == nil {
-		if err = start("redis", path, redisArgs); err != nil {
+		var clock *redisClock
+		if !*realtime {
+			dir, err := os.MkdirTemp("", "patterns-clock")
+			if err != nil {
+				return stop, err
+			}
+			defer os.RemoveAll(dir) // a server that answers has mapped both files
+			if clock, err = newRedisClock(dir); err != nil {
+				return stop, err
+			}
+		}
+		if err = start("redis", path, redisArgs, clock); err != nil {
 			return stop, err
 		}
 	}
-	if *proctest.Binary == "" {
-		dir, err := os.MkdirTemp("", "patterns-build")
-		if err != nil {
-			return stop, err
-		}
-		stops = append(stops, func() { os.RemoveAll(dir) })
-		*proctest.Binary = filepath.Join(dir, "evald")
-		if out, err := exec.Command("go", "build", "-pgo=off", "-o", *proctest.Binary, "../..").CombinedOutput(); err != nil {
-			return stop, fmt.Errorf("build evald: %w: %s", err, out)
-		}
+	if *proctest.Binary, err = proctest.Executable(); err != nil {
+		return stop, err
 	}
-	if err = start("evald", *proctest.Binary, evaldArgs); err != nil {
+	if err = start("evald", *proctest.Binary, evaldArgs, nil); err != nil {
 		return stop, err
 	}
 	for pair := range strings.SplitSeq(*more, ",") {
@@ -98,6 +110,13 @@ func startServers() (stop func(), err error) {
 		}
 	}
 	return stop, nil
+}
+
+// TestRedisIsIncluded makes a run without Redis visible: the other tests then pass with evald alone.
+func TestRedisIsIncluded(t *testing.T) {
+	if servers[0].name != "redis" {
+		t.Skip("needs redis-server on PATH: the pattern library is tested only on evald")
+	}
 }
 
 func redisArgs(port, dir string) []string {
@@ -109,7 +128,7 @@ func evaldArgs(port, dir string) []string {
 }
 
 // startServer runs binary on a free port in a directory of its own and waits until it answers.
-func startServer(binary string, args func(port, dir string) []string) (addr string, stop func(), err error) {
+func startServer(binary string, args func(port, dir string) []string, env ...string) (addr string, stop func(), err error) {
 	port, release, err := proctest.ReservePort()
 	if err != nil {
 		return "", nil, err
@@ -120,6 +139,7 @@ func startServer(binary string, args func(port, dir string) []string) (addr stri
 		return "", nil, err
 	}
 	cmd := proctest.Command(binary, args(port, dir)...)
+	cmd.Env = append(os.Environ(), env...)
 	if err := cmd.Start(); err != nil {
 		return "", nil, err
 	}
@@ -131,14 +151,9 @@ func startServer(binary string, args func(port, dir string) []string) (addr stri
 	}
 	rdb := redis.NewClient(&redis.Options{Addr: addr})
 	defer rdb.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	for rdb.Ping(ctx).Err() != nil {
-		if ctx.Err() != nil {
-			stop()
-			return "", nil, errors.New("no answer on " + addr)
-		}
-		<-time.After(5 * time.Millisecond)
+	if !testwait.Until(func() bool { return rdb.Ping(context.Background()).Err() == nil }) {
+		stop()
+		return "", nil, errors.New("no answer on " + addr)
 	}
 	return addr, stop, nil
 }
@@ -343,7 +358,9 @@ func (c *caller) snapshot() map[string]string {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		all[k] = fmt.Sprintf("%d %q", at, dump)
+		if at != -2 { // else it has expired since DUMP
+			all[k] = fmt.Sprintf("%d %q", at, dump)
+		}
 	}
 	return all
 }
@@ -418,7 +435,7 @@ func (c *caller) until(ms int64) {
 			return
 		}
 		if left > 2000 {
-			<-time.After(time.Duration(left-1000) * time.Microsecond) // only spares the processor: the server's clock decides
+			time.Sleep(testwait.Workload(time.Duration(left-1000) * time.Microsecond)) // the server's clock decides
 		}
 	}
 }
@@ -430,7 +447,9 @@ func (c *caller) tick(us int64) {
 		return
 	}
 	c.server.clock += us
-	if err := c.rdb.Do(ctx, "DEBUG", "CLOCK", c.server.clock).Err(); err != nil {
+	if c.server.preloaded != nil {
+		c.server.preloaded.micros.Store(c.server.clock)
+	} else if err := c.rdb.Do(ctx, "DEBUG", "CLOCK", c.server.clock).Err(); err != nil {
 		c.t.Fatal(err)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestMain lets this test binary be evald, for a process of its own in the terminal.
@@ -94,7 +95,7 @@ func (x *terminal) press(keys string) {
 // expect waits until the terminal shows a text behind what was expected before.
 func (x *terminal) expect(text string) {
 	x.t.Helper()
-	if !x.shows(text, 20*time.Second) {
+	if !x.shows(text, testwait.Timeout) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.t.Fatalf("the terminal does not show %q but %q", text, x.shown.String()[x.seen:])
@@ -150,10 +151,23 @@ func (x *terminal) run(text string) string {
 	return x.shown.String()[from:x.seen]
 }
 
+// complete enters a line up to a Tab, and expects a text. The prompt completes nothing if the server takes too long for a person,
+// who then presses Tab again.
+func (x *terminal) complete(typed, want string) {
+	x.t.Helper()
+	for range testwait.Polls() {
+		x.press("\x15" + typed)
+		if x.shows(want, testwait.Workload(time.Second)) {
+			return
+		}
+	}
+	x.t.Fatalf("%q is not completed to %q: the terminal shows %q", typed, want, x.text())
+}
+
 // learn waits until the prompt has asked the server for its commands and functions.
 func (x *terminal) learn() {
 	x.t.Helper()
-	for range 200 {
+	for range testwait.Polls() {
 		x.press("\x15fcall lock_acquire ")
 		if x.shows("\x1b[90mnumkeys lock", 100*time.Millisecond) {
 			x.press("\x15")
@@ -214,8 +228,7 @@ func TestHints(t *testing.T) {
 		x.press("\x15" + typed)
 		x.expect("\x1b[90m" + want)
 	}
-	x.press("\x15fcall pa\t")
-	x.expect("pay \x1b[90mnumkeys account within(ms)")
+	x.complete("fcall pa\t", "pay \x1b[90mnumkeys account within(ms)")
 	for typed, want := range map[string]string{
 		"GETD\t":                   "GETDEL ",
 		"getd\t":                   "getdel ",
@@ -226,8 +239,7 @@ func TestHints(t *testing.T) {
 		"help lock_acquire_\t":     "lock_acquire_many ",
 		"object \t":                "encoding",
 	} {
-		x.press("\x15" + typed)
-		x.expect(want)
+		x.complete(typed, want)
 	}
 }
 
@@ -235,16 +247,12 @@ func TestKeys(t *testing.T) {
 	x := open(t, evaldtest.Start(t).Addr())
 	x.line(`mset user:1:name ann "user:2 x" bob glob*a 1 globa 2`, "OK")
 	x.learn()
-	x.press("get user:1\t")
-	x.expect("get user:1:name")
-	x.press("\x15get 'user:2\t")
-	x.expect(`get "user:2 x"`)
-	x.press("\x15get glob*\t")
-	x.expect("get glob*a")
+	x.complete("get user:1\t", "get user:1:name")
+	x.complete("get 'user:2\t", `get "user:2 x"`)
+	x.complete("get glob*\t", "get glob*a")
 	x.press("\x15multi\r") // a question must not get into the transaction
 	x.expect("(TX)> ")
-	x.press("get user:1\t")
-	x.expect("get user:1:name")
+	x.complete("get user:1\t", "get user:1:name")
 	x.press("\rexec\r")
 	x.expect("1) \"ann\"\r\n")
 	x.press("select 1\r")
@@ -298,7 +306,7 @@ func TestInterrupt(t *testing.T) {
 				t.Errorf("exit: %v\n%s", err, x.text())
 			}
 			return
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(testwait.Workload(100 * time.Millisecond)):
 		}
 	}
 }
@@ -429,6 +437,7 @@ func TestMessages(t *testing.T) {
 	x.line("client tracking on", "OK")
 	x.line("get k", "(nil)")
 	other.line("set k v", "OK")
+	other.line("ping", "PONG") // the server may send the reply to SET before the invalidation
 	x.line("", "invalidate")
 	x.line("connect 127.0.0.1 "+server.Addr()[strings.LastIndexByte(server.Addr(), ':')+1:], "")
 	x.line("ping", "PONG")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func shardFlags(more ...string) []string {
@@ -57,9 +58,16 @@ func (d drill) move(from, to string, first, last int) {
 // stallHandover stops both clocks. The source then releases the slots, and the target waits for a later time.
 func (d drill) stallHandover(from, to string, first, last int) {
 	d.Helper()
-	now := strconv.FormatInt(time.Now().UnixMicro()+100_000, 10)
-	d.await("OK", from, "DEBUG", "CLOCK", now)
-	d.await("OK", to, "DEBUG", "CLOCK", now)
+	for ahead := 100 * time.Millisecond; ; ahead *= 2 { // a server refuses an instant that it has passed
+		at := strconv.FormatInt(time.Now().Add(testwait.Workload(ahead)).UnixMicro(), 10)
+		replies := call(from, "DEBUG", "CLOCK", at) + " " + call(to, "DEBUG", "CLOCK", at)
+		if replies == "OK OK" {
+			break
+		}
+		if !strings.Contains(replies, "time cannot run backwards") {
+			d.Fatal("DEBUG CLOCK: ", replies)
+		}
+	}
 	d.startMove(from, to, first, last)
 	d.await("state released", from, "CLUSTER", "GETSLOTMIGRATIONS")
 }

@@ -1,4 +1,4 @@
-// Package recovery runs every row of the table of situations in docs/internals/design.md on real processes.
+// Package recovery runs every row of the table of situations in docs/operate/recovery.md on real processes.
 package recovery
 
 import (
@@ -44,7 +44,7 @@ var elsewhere = map[string][2]string{
 }
 
 func TestEveryRowHasADrill(t *testing.T) {
-	page, err := os.ReadFile("../../docs/internals/design.md")
+	page, err := os.ReadFile("../../docs/operate/recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -86,7 +86,7 @@ func TestRaftGroup(t *testing.T) {
 			own.Want("READONLY...", "SET k v")
 			own.awaitProgress()
 			group.Start(t, i)
-			check(t, group.Nodes[i].Ready(20*time.Second))
+			check(t, group.Nodes[i].Ready(testwait.Timeout))
 		}
 		mustMigrate(t, old.Addr, follower(), "--cutover")
 		leader().Want(stop(), "GET a")

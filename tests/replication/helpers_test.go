@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/tool/migrate"
 )
 
@@ -237,7 +238,7 @@ func repeat(t *testing.T, interval time.Duration, step func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		tick := time.NewTicker(interval)
+		tick := time.NewTicker(testwait.Workload(interval))
 		defer tick.Stop()
 		for ; !quit.Load(); <-tick.C {
 			step()

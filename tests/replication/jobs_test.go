@@ -175,7 +175,7 @@ func TestAbortedFailoverKeepsJobs(t *testing.T) {
 
 func TestJobsWithOldRelease(t *testing.T) {
 	if *release == "" {
-		t.Skip("runs only with -args -release BINARY")
+		t.Skip("needs an old release: make old-jobs")
 	}
 	old, own, other := startProgram(t, *release), startEvald(t), startEvald(t)
 	old.Do("FUNCTION LOAD", shop)

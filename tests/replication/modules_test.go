@@ -3,10 +3,13 @@ package replication
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // blobModule's load does not restore the bytes that save has seen, as a codec may.
@@ -95,7 +98,7 @@ func TestModulePatches(t *testing.T) {
 	replica.Do("REPLICAOF NO ONE")
 	primary.Do("BLOB.BOTH k0 k1")
 	primary.Do("BF.ADD filter last")
-	plain.SetReadDeadline(time.Now().Add(20 * time.Second))
+	plain.SetReadDeadline(time.Now().Add(testwait.Timeout))
 	stream := ""
 	for buf := make([]byte, 1<<20); !strings.Contains(stream, "bf.add\r\n$6\r\nfilter\r\n$4\r\nlast"); {
 		n, err := plain.Read(buf)
@@ -104,5 +107,47 @@ func TestModulePatches(t *testing.T) {
 	}
 	if strings.Count(stream, "BLOB.NAMED\r\n$2\r\nk0\r\n$2\r\nk1\r\n$3\r\n1.5") != 1 || strings.Contains(stream, "RESTORE") {
 		t.Errorf("the stream ends with %q", stream[max(0, len(stream)-300):])
+	}
+}
+
+// redis-roaring refuses keywords in lower case, so its replica would miss such a write.
+func TestRoaringKeywordsForAReplica(t *testing.T) {
+	primary := startEvald(t)
+	var offsets []string
+	for i := range 10_000 {
+		offsets = append(offsets, strconv.Itoa(4_000_000_000+70*i))
+	}
+	for _, prefix := range []string{"R.", "R64."} {
+		primary.Do(prefix+"SETINTARRAY "+prefix, offsets...) // so large that it is not sent whole
+	}
+	plain := dial(t, primary.Addr)
+	defer plain.Close()
+	io.WriteString(plain, "SYNC\r\n")
+	primary.awaitInfo("slave0", "online")
+	cleared := offsets[:9000]
+	for _, prefix := range []string{"R.", "R64."} {
+		primary.Want("1", prefix+"CLEARBITS", prefix, offsets[9999], "Count")
+		primary.Do(prefix + "BITOP or " + prefix + "copy " + prefix + " missing")
+		primary.Want("9000", prefix+"CLEARBITS "+prefix, append(slices.Clone(cleared), "count")...)
+	}
+	primary.Do("SET the end")
+	plain.SetReadDeadline(time.Now().Add(testwait.Timeout))
+	stream := ""
+	for buf := make([]byte, 1<<20); !strings.Contains(stream, "the\r\n$3\r\nend"); {
+		n, err := plain.Read(buf)
+		check(t, err)
+		stream += string(buf[:n])
+	}
+	words := map[string]int{}
+	for word := range strings.SplitSeq(stream, "\r\n") {
+		words[word]++
+	}
+	for _, keyword := range []string{"Count", "count", "or"} {
+		if words[keyword] > 0 {
+			t.Errorf("the replica gets the keyword %q", keyword)
+		}
+	}
+	if i := slices.IndexFunc(cleared, func(offset string) bool { return words[offset] != 2 }); i >= 0 {
+		t.Errorf("the replica gets the offset %s %d times, want once for each width", cleared[i], words[cleared[i]])
 	}
 }

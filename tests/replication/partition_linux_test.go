@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TCP retransmits about 13 and 26 seconds after a loss, so the default leaves a link that relies on it down for long.
@@ -57,7 +58,7 @@ func TestDroppedPackets(t *testing.T) {
 
 	check(t, proctest.Suspend(stalled.cmd.Process.Pid))
 	lab.Cut(far, near)
-	healAt := time.After(*cutTime)
+	healAt := time.After(testwait.Workload(*cutTime))
 	primary.Do("SET k during")
 	redisPrimary.Do("SET k during")
 	dialling := startTool(t, "backup", "--addr", primary.Addr, "--to", t.TempDir())

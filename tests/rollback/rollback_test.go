@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/tests/diff"
@@ -22,7 +23,7 @@ import (
 // wire sends commands as lists of words, and returns errors as replies.
 type wire struct{ *proctest.Conn }
 
-const patience = 30 * time.Second
+const patience = testwait.Timeout
 
 func dial(t testing.TB, s *server.Server) *wire {
 	c := proctest.NewConn(t, "the embedded server", s.Dial())
@@ -151,10 +152,8 @@ func (w *world) block() {
 
 // untilWaiting returns when that many clients wait.
 func (w *world) untilWaiting(n int) {
-	for end := time.Now().Add(patience); !strings.Contains(w.info("clients"), fmt.Sprintf("blocked_clients:%d\r\n", n)); {
-		if time.Now().After(end) {
-			w.t.Fatalf("%d clients should wait:\n%s", n, w.caller.do("CLIENT", "LIST").Text)
-		}
+	if !testwait.Until(func() bool { return strings.Contains(w.info("clients"), fmt.Sprintf("blocked_clients:%d\r\n", n)) }) {
+		w.t.Fatalf("%d clients should wait:\n%s", n, w.caller.do("CLIENT", "LIST").Text)
 	}
 }
 

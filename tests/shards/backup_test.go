@@ -5,10 +5,12 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestBackupIsAConsistentCut(t *testing.T) {
@@ -58,11 +60,25 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 	proctest.Tool(t, bin, "!unfinished", "check", dir)
 }
 
+// stall blocks the loop of a shard for the rest of the test. It returns when the shard has stopped answering the probe.
+func stall(t *testing.T, c, probe *proctest.Conn) {
+	pid := int(c.Number("process_id")) // also waits until the loop has accepted c, which other requests could overtake
+	t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
+	c.Send("DEBUG SLEEP 600")
+	proctest.Await(t, "the shard to stall", func() bool {
+		probe.Send("PING")
+		probe.SetReadDeadline(time.Now().Add(testwait.Workload(time.Second)))
+		_, err := probe.Read(make([]byte, 64))
+		return os.IsTimeout(err)
+	})
+}
+
 func TestBackupPausesWritesUntilItGivesUp(t *testing.T) {
 	t.Parallel()
 	s := proctest.StartShards(t, proctest.Build(t), 2, 1, "--set", "enable-debug-command=yes", "--set", "appendfsync=no")
 	stalled, writer, admin := s.DialShard(t, 0, 0), s.DialShard(t, 1, 0), s.DialShard(t, 1, 0)
-	stalled.Send("DEBUG SLEEP 4")
+	admin.AwaitMatch("^OK$", "BACKUP first") // both leaders now take part in backups
+	stall(t, stalled, s.DialShard(t, 0, 0))
 	var ended atomic.Bool
 	go func() {
 		defer ended.Store(true)

@@ -2,9 +2,9 @@ package shards
 
 import (
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
@@ -17,7 +17,7 @@ func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
 		topoTest{T: t}.stop(s.Nodes[0])
 	}
 	first.Start(t, 0)
-	if err := first.Nodes[0].Ready(20 * time.Second); err != nil {
+	if err := first.Nodes[0].Ready(testwait.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	c := proctest.DialWhenUp(t, first.Addrs[0])

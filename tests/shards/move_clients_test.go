@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // session runs commands on a new connection.
@@ -39,7 +40,7 @@ func (p movePair) replica(shard int) (string, io.Reader) {
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout))
 	fmt.Fprint(c, "SYNC\r\n")
 	r, size := bufio.NewReader(c), 0
 	_, _ = r.ReadString('$')

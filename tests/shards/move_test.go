@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var moveRounds = flag.Int("move-rounds", 0, "further moves, each with kill -9")
@@ -114,9 +115,9 @@ type moveWriter struct {
 }
 
 func (w *moveWriter) call(args []string) (v resp.Value, err error) {
-	addr, retry := w.Addr(0, 0), time.NewTicker(10*time.Millisecond)
+	addr, retry := w.Addr(0, 0), time.NewTicker(testwait.Workload(10*time.Millisecond))
 	defer retry.Stop()
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
+	for end := time.Now().Add(testwait.Timeout); time.Now().Before(end); {
 		if w.conn == nil {
 			w.conn, err = respclient.Dial(w.t.Context(), addr)
 		}

@@ -13,14 +13,21 @@ import (
 func TestClusterPort(t *testing.T) {
 	t.Parallel()
 	const secret = "cluster-secret=the-secret-of-the-port-test"
+	const distance = 4
 	bin := proctest.Build(t)
 	peerPort := func(addr string) string {
 		_, text, _ := net.SplitHostPort(addr)
 		port, _ := strconv.Atoi(text)
-		return strconv.Itoa(port + 4)
+		return strconv.Itoa(port + distance)
 	}
-	s := proctest.NewShards(t, bin, 2, 3, "--set", secret)
-	added := proctest.NewShards(t, bin, 1, 1, "--set", secret, "--join", s.Addrs[0])
+	withPeerPorts := func(s *proctest.Shards) *proctest.Shards { // reserves them
+		for i := range s.Addrs {
+			s.Addrs[i] = "127.0.0.1:" + strconv.Itoa(proctest.FreeNodePorts(t, distance+s.Count))
+		}
+		return s
+	}
+	s := withPeerPorts(proctest.NewShards(t, bin, 2, 3, "--set", secret))
+	added := withPeerPorts(proctest.NewShards(t, bin, 1, 1, "--set", secret, "--join", s.Addrs[0]))
 	for range 2 {
 		for _, machines := range []*proctest.Shards{s, added} {
 			for i, addr := range machines.Addrs {

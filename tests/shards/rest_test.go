@@ -5,6 +5,7 @@ package shards
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 const ledgerLibrary = `#!lua name=ledger
@@ -63,9 +65,7 @@ func (l *restLedger) deliver(token, path string, commands [][]string) []restRepl
 		code, _, _ := strings.Cut(r.Error, " ")
 		return slices.Contains([]string{"UNCONFIRMED", "TRYAGAIN", "CLUSTERDOWN", "LOADING"}, code)
 	}
-	pause := time.NewTicker(10 * time.Millisecond)
-	defer pause.Stop()
-	for start := time.Now(); time.Since(start) < time.Minute; <-pause.C {
+	for range testwait.Polls() {
 		if replies, ok := l.post(token, path, commands); ok && !slices.ContainsFunc(replies, interrupted) {
 			return replies
 		}
@@ -171,4 +171,45 @@ func TestRESTLedger(t *testing.T) {
 			t.Fatalf("attempt %d: commands without keys = %v, want a run on the shard %s, and a refusal", i, got, want)
 		}
 	}
+}
+
+// The status tells the server's errors from those of scripts, whichever shard they come from.
+func TestRESTStatus(t *testing.T) {
+	t.Parallel()
+	s := proctest.NewShards(t, proctest.Build(t), 3, 1)
+	port, _ := strconv.Atoi(proctest.FreePorts(t, 3))
+	s.Start(t, 0, "--set", "rest-port="+strconv.Itoa(port))
+	s.AwaitWhole(t)
+	first, last := s.DialShard(t, 0, 0), s.DialShard(t, 2, 0)
+	first.WantMatch("OK", "ACL SETUSER app on >pw ~* +@all")
+	want := func(want string, shard int, command ...string) {
+		t.Helper()
+		body, _ := json.Marshal(command)
+		r, err := http.Post(fmt.Sprintf("http://127.0.0.1:%d/?_token=app:pw", port+shard), "", strings.NewReader(string(body)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		text, _ := io.ReadAll(r.Body)
+		if got := fmt.Sprintf("%d %s", r.StatusCode, text); !strings.HasPrefix(got, want) {
+			t.Errorf("%q on shard %d = %s, want %s", command, shard, got, want)
+		}
+	}
+	for shard := range 3 {
+		want(`400 {"error":"TRYAGAIN mine"}`, shard, "EVAL", "redis.call('INCR', KEYS[1]) return redis.error_reply('TRYAGAIN mine')", "1", "{a}n")
+	}
+	last.WantMatch("^3", "GET {a}n")
+	first.WantMatch("OK", "FT.CREATE ix PREFIX 1 {a}doc: SCHEMA n NUMERIC")
+	last.WantMatch("^1", "HSET {a}doc:1 n 1")
+	last.AwaitMatch("doc:1", "FT.SEARCH ix *")
+
+	resume := suspend(last)
+	want(`503 {"error":"UNCONFIRMED`, 1, "FUNCTION", "LOAD", returning(1)) // shard 0 words this error
+	resume()
+	last.AwaitMatch("^1", "FCALL f 0")
+
+	defer suspend(first)()
+	want("503 ", 2, "FUNCTION", "DELETE", "lib")
+	want(`503 {"error":"UNCONFIRMED`, 2, "FT.DROPINDEX", "ix", "DD")
+	last.WantMatch("^0", "EXISTS {a}doc:1")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestMoveResetsOnlyItsIndexes(t *testing.T) {
@@ -38,21 +39,23 @@ func TestPreferredNodeWaitsForStoppedIndex(t *testing.T) {
 	p := movePair{proctest.StartShards(t, proctest.Build(t), 1, 3), t}
 	const query = "FT.SEARCH ix * LIMIT 0 0"
 	p.Nodes[0].Kill()
-	p.await(0, "FT.CREATE ix PREFIX 1 {b} SCHEMA t TEXT", "OK|already exists")
 	p.await(0, "EVAL", "^1$", `for i = 1, 100 do
 		local words = {}
 		for j = 1, 1000 do words[j] = i .. 'x' .. j end
 		redis.call('HSET', '{b}' .. i, 't', table.concat(words, ' '))
 	end return 1`, "0")
+	// The index comes last, so that it needs a build. A node does not wait for the updates of a complete index.
+	p.await(0, "FT.CREATE ix PREFIX 1 {b} SCHEMA t TEXT", "OK|already exists")
 
 	p.Start(t, 0, "--set", "maxmemory=8mb")
 	proctest.Await(t, "a stopped index", func() bool {
 		info, _ := proctest.Do(p.Addr(0, 0), "INFO", "memory")
 		return strings.Contains(info, "search_stopped_indexes:1")
 	})
-	poll := time.NewTicker(100 * time.Millisecond)
+	poll := time.NewTicker(testwait.Workload(100 * time.Millisecond))
 	defer poll.Stop()
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-poll.C { // a ready node asks to lead after 3 s
+	// A ready node asks to lead after 3 s.
+	for end := time.Now().Add(testwait.Workload(5 * time.Second)); time.Now().Before(end); <-poll.C {
 		if p.LeaderAddr(t, 0) == p.Addr(0, 0) {
 			t.Fatal("a node without its index leads: ", p.do(0, query))
 		}

@@ -225,6 +225,9 @@ func (t toolTest) scripts() {
 		t.Errorf("profile: %v\n%s", err, &report)
 	}
 
+	t.run("^1\n1\n", "cli @", `EVAL "return redis.call('EXISTS', KEYS[1])" 1 a`, `EVAL "return redis.call('STRLEN', KEYS[1])" 1 b`)
+	t.run(`(?s)exists_\w+\.lua.*strlen_\w+\.lua`, "scripts dump @ "+t.TempDir())
+
 	t.run("not an integer", "cli @", "SET a text", "SCRIPT RECORD f ON", "FCALL f 1 a")
 	t.run("f failed at", "replay @ f")
 	t.must(os.WriteFile(filepath.Join(dir, "lib_test.lua"), []byte("test('x', function() end)"), 0o600))

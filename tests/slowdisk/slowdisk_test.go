@@ -22,12 +22,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
 )
 
-const timeout = 20 * time.Second
+const timeout = testwait.Timeout
 
 // A disk lets every sync of Pebble's MANIFEST wait, from stall until release.
 type disk struct {

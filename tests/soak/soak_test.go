@@ -19,6 +19,8 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var (
@@ -113,11 +115,9 @@ func TestSoak(t *testing.T) {
 	if *strict && beside > 3*elsewhere {
 		t.Errorf("p99 is %v with hostile clients, more than 3x the %v with the same clients at an idle listener", beside, elsewhere)
 	}
-	for gone := time.Now().Add(20 * time.Second); s.number(t, "connected_clients:", "INFO", "clients") > len(honest)+1; {
-		if time.Now().After(gone) { // it sees that they have gone
-			t.Fatal("connections of hostile clients are left")
-		}
-	}
+	testwait.For(t, "the connections of hostile clients to close", func() bool {
+		return s.number(t, "connected_clients:", "INFO", "clients") <= len(honest)+1
+	})
 	if n := s.files(t); n > files+10 { // WAL files come and go
 		t.Errorf("%d files are open, %d were before the hostile clients came", n, files)
 	}
@@ -166,7 +166,7 @@ func listener(t *testing.T) (addr string) {
 			if err != nil {
 				return
 			}
-			time.AfterFunc(time.Second, func() { c.Close() })
+			time.AfterFunc(testwait.Workload(time.Second), func() { c.Close() })
 		}
 	}()
 	return l.Addr().String()
@@ -218,7 +218,7 @@ func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Durat
 	var run sync.WaitGroup
 	for w := range workers {
 		run.Go(func() {
-			r := rand.New(rand.NewPCG(uint64(w), 1))
+			r := rand.New(rand.NewPCG(testseed.First()+uint64(w), 1))
 			for i := w; time.Now().Before(end); i += workers {
 				if i >= len(honest) {
 					i = w
@@ -253,7 +253,7 @@ func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Durat
 
 // watch looks at the memory until the end. It returns the largest resident set.
 func (s *server) watch(t *testing.T, end time.Time) (most int) {
-	for tick := time.NewTicker(100 * time.Millisecond); time.Now().Before(end); <-tick.C {
+	for tick := time.NewTicker(testwait.Workload(100 * time.Millisecond)); time.Now().Before(end); <-tick.C {
 		most = max(most, s.number(t, "used_memory_rss:", "INFO", "memory"))
 		if used := s.number(t, "used_memory:", "INFO", "memory"); used > *maxMemory<<20*21/20 { // clients may add to it within a turn
 			t.Errorf("%d MB are used, and maxmemory is %d", used>>20, *maxMemory)
@@ -264,15 +264,9 @@ func (s *server) watch(t *testing.T, end time.Time) (most int) {
 
 // hostile are the ways to do harm. Each ends when the server closes the connection, or after a while.
 var hostile = []func(ctx context.Context, addr string){
-	func(ctx context.Context, addr string) { // asks for much, and reads nothing
-		hold(ctx, addr, strings.Repeat("EVAL \"return string.rep('x', 100000)\" 0\r\n", 100))
-	},
-	func(ctx context.Context, addr string) { // half a command
-		hold(ctx, addr, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n"+strings.Repeat("x", 100_000))
-	},
-	func(ctx context.Context, addr string) { // a huge argument
-		hold(ctx, addr, "*3\r\n$3\r\nSET\r\n$4\r\nhuge\r\n$4000000\r\n"+strings.Repeat("x", 4_000_000)+"\r\n")
-	},
+	sending(strings.Repeat("EVAL \"return string.rep('x', 100000)\" 0\r\n", 100)),                      // asks for much, and reads nothing
+	sending("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n" + strings.Repeat("x", 100_000)),             // half a command
+	sending("*3\r\n$3\r\nSET\r\n$4\r\nhuge\r\n$4000000\r\n" + strings.Repeat("x", 4_000_000) + "\r\n"), // a huge argument
 	func(ctx context.Context, addr string) { // a storm of connections
 		for range 50 {
 			if c, err := net.Dial("tcp", addr); err == nil {
@@ -280,21 +274,27 @@ var hostile = []func(ctx context.Context, addr string){
 				c.Close()
 			}
 		}
-		hold(ctx, addr, "")
+		hold(ctx, addr, nil)
 	},
 }
 
+// sending builds the bytes once. Garbage in this process would delay the honest clients, whatever the server does.
+func sending(text string) func(context.Context, string) {
+	data := []byte(text)
+	return func(ctx context.Context, addr string) { hold(ctx, addr, data) }
+}
+
 // hold sends data and keeps the connection for up to a second.
-func hold(ctx context.Context, addr, data string) {
+func hold(ctx context.Context, addr string, data []byte) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(time.Second))
-	c.Write([]byte(data))
+	c.SetDeadline(time.Now().Add(testwait.Workload(time.Second)))
+	c.Write(data)
 	select {
 	case <-ctx.Done():
-	case <-time.After(time.Second):
+	case <-time.After(testwait.Workload(time.Second)):
 	}
 }

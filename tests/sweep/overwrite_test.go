@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestOverwrites measures a server that overwrites random keys with incompressible values at full speed. Each server runs all its
@@ -59,7 +60,7 @@ func (s *subject) overwrite(values string, size int) []any {
 		all += writes
 	}
 	for s.Section("persistence").Float("aof_rewrite_in_progress") != 0 { // a child's writes count when it has ended
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(testwait.Workload(100 * time.Millisecond))
 	}
 	return []any{r[0].Spread(), (s.written() - before) / all, measure.Micros(s.cpu()-cpu) / all, r[1].Spread(), r[2].Quantile(1)}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 type subject struct {
@@ -85,7 +86,7 @@ func (s *subject) flush() time.Duration {
 		s.do("INCR", "flushes")
 		s.do("CONFIG", "SET", "appendfsync", "everysec")
 	}
-	poll := time.NewTicker(2 * time.Millisecond)
+	poll := time.NewTicker(testwait.Workload(2 * time.Millisecond))
 	defer poll.Stop()
 	for last := s.cpu(); ; {
 		<-poll.C

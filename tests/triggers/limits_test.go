@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.
@@ -40,7 +41,7 @@ func TestPausesFailNoCallback(t *testing.T) {
 				p.Signal(syscall.SIGSTOP)
 				other.Send("GET", "unrelated")
 				must(t, other.Flush())
-				<-time.After(70 * time.Millisecond)
+				time.Sleep(testwait.Workload(70 * time.Millisecond))
 				p.Signal(syscall.SIGCONT)
 				_, err := other.Receive()
 				must(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var seeds = flag.Uint64("seeds", 2, "how many random workloads each test runs")
@@ -52,7 +53,7 @@ func randomWrite(rng *rand.Rand, family int) string {
 
 // eachSeed uses subtests, so that the server of a seed stops before the next one starts.
 func eachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
-	for seed := range *seeds {
+	for seed := range testseed.Range(*seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { f(t, seed) })
 	}
 }

@@ -59,7 +59,9 @@ func (a *Authority) issue(name string, template *x509.Certificate) (certFile, ke
 	template.SerialNumber, err = rand.Int(rand.Reader, big.NewInt(1<<62))
 	must(err)
 	template.Subject = pkix.Name{CommonName: name}
-	template.NotBefore = time.Now().Add(-time.Hour)
+	if template.NotBefore.IsZero() {
+		template.NotBefore = time.Now().Add(-time.Hour)
+	}
 	if template.NotAfter.IsZero() {
 		template.NotAfter = time.Now().Add(1000 * time.Hour)
 	}

@@ -11,14 +11,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Remote runs commands on a server. Each client has a connection of its own. One more connection, control,
 // asks the server for the state of a client.
 type Remote struct {
-	Dial  func() (net.Conn, error)
-	RESP3 bool
+	Dial func() (net.Conn, error)
+	// Control, if set, replaces Dial for the control connection.
+	Control func() (net.Conn, error)
+	RESP3   bool
 	// Clock means that the server is an evald whose clock moves only by Advance. Otherwise Advance waits.
 	Clock bool
 
@@ -62,18 +65,28 @@ func (r *Remote) Reset() error {
 
 // Close closes all clients.
 func (r *Remote) Close() {
-	if r.control != nil {
-		r.control.Close()
-	}
+	r.CloseControl()
 	for _, c := range r.clients {
 		c.Close()
+	}
+}
+
+// CloseControl closes the control connection. The next question opens another one.
+func (r *Remote) CloseControl() {
+	if r.control != nil {
+		r.control.Close()
+		r.control = nil
 	}
 }
 
 // ask sends a command over the control connection.
 func (r *Remote) ask(args ...string) (v reply.Value, err error) {
 	if r.control == nil {
-		if r.control, err = dial(r.Dial); err != nil {
+		to := r.Dial
+		if r.Control != nil {
+			to = r.Control
+		}
+		if r.control, err = dial(to); err != nil {
 			return v, err
 		}
 	}
@@ -130,6 +143,9 @@ func (r *Remote) Do(client string, args []string) ([]reply.Value, error) {
 		}
 	}
 }
+
+// Waits reports whether a line needs a connection that stays open.
+func (l *Line) Waits() bool { return l.Later || l.Await || len(l.Args) > 0 && mayBlock(l.Args) }
 
 // mayBlock reports whether a command may wait for a key.
 func mayBlock(args []string) bool {
@@ -243,7 +259,7 @@ func (r *Remote) Advance(ms int64) error {
 			return err
 		}
 	} else {
-		<-time.After(time.Duration(ms) * time.Millisecond)
+		time.Sleep(testwait.Workload(time.Duration(ms) * time.Millisecond))
 	}
 	_, err := r.ask("PING") // the server ends waits that are over before the turn after this one
 	return err
@@ -255,8 +271,8 @@ func (r *Remote) Between() {}
 const patience = time.Minute // for a reply that must come: the race detector makes scripts slow
 
 // ready reports whether something comes in time.
-func (c *remote) ready(wait time.Duration) (bool, error) {
-	_ = c.SetReadDeadline(time.Now().Add(wait))
+func (c *remote) ready(limit time.Duration) (bool, error) {
+	_ = c.SetReadDeadline(time.Now().Add(limit))
 	_, err := c.r.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return false, nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Library is the source of the callbacks.
@@ -93,7 +94,7 @@ func (l *Ledger) Work(ctx context.Context, addr string, pause time.Duration) {
 	}
 	defer c.Close()
 	for ctx.Err() == nil && l.Step(c.Do) == nil {
-		ctxtime.Sleep(ctx, pause)
+		ctxtime.Sleep(ctx, testwait.Workload(pause))
 	}
 }
 

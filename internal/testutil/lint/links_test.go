@@ -62,7 +62,7 @@ func brokenReferences(root fs.FS, name, text string) (broken []string) {
 func TestReferencesResolve(t *testing.T) {
 	root := os.DirFS("../../..")
 	var names []string
-	for _, pattern := range []string{"*.md", "*.mk", "docs/*/*.md", "*/*/README.md", "packaging/*.*"} {
+	for _, pattern := range []string{"*.md", "*.mk", "docs/*.md", "docs/*/*.md", "*/*/README.md", "packaging/*.*"} {
 		found, _ := fs.Glob(root, pattern)
 		if len(found) == 0 {
 			t.Errorf("no file matches %s", pattern)

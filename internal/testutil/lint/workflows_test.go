@@ -21,10 +21,11 @@ func TestScheduledChecks(t *testing.T) {
 		scheduled[m[1]] = true
 	}
 	const target = `(?m)^([\w-]+):.*## \[checks/(\w+)\] (.*)`
+	optional := []string{"generate", "publish", "release", "static"}
 	needsFiles := regexp.MustCompile(`\b(MODULE|CHECKOUT|SUITES|FILE)=`)
 	for _, m := range append(find("Makefile", target), find("checks.mk", target)...) {
 		name, group, help := m[1], m[2], m[3]
-		if !scheduled[name] && !slices.Contains([]string{"generate", "release", "static"}, group) && !needsFiles.MatchString(help) {
+		if !scheduled[name] && !slices.Contains(optional, group) && !needsFiles.MatchString(help) {
 			t.Errorf("make %s is missing from .github/workflows/checks.yml", name)
 		}
 		delete(scheduled, name)

@@ -5,6 +5,7 @@ package measure
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -52,7 +53,10 @@ func (m Metric) Ratio(ours, theirs Sample) Ratio {
 }
 
 // A Table compares contenders, of which the first is evald, or the feature of evald that is under measurement.
-type Table struct{ metrics []Metric }
+type Table struct {
+	metrics []Metric
+	common  []any
+}
 
 // NewTable prints the header. labels are the titles of the first columns, separated by " | ".
 func NewTable(labels string, contenders []string, metrics ...Metric) Table {
@@ -65,11 +69,16 @@ func NewTable(labels string, contenders []string, metrics ...Metric) Table {
 		}
 	}
 	Header(labels)
-	return Table{metrics}
+	return Table{metrics: metrics}
 }
 
+// With returns a table that adds these cells to the label of each row.
+func (t Table) With(label ...any) Table { return Table{t.metrics, label} }
+
 // Row prints a result for each contender. An empty result stands for a server that lacks the command.
-func (t Table) Row(results []Result, label ...any) { Row(append(label, t.cells(results)...)...) }
+func (t Table) Row(results []Result, label ...any) {
+	Row(slices.Concat(label, t.common, t.cells(results))...)
+}
 
 func (t Table) cells(results []Result) (cells []any) {
 	for i, m := range t.metrics {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Cluster is a cluster of real processes on the loopback interface. Each has a data directory of its own.
@@ -72,10 +73,15 @@ func (c *Cluster) Start(tb testing.TB, i int, args ...string) {
 func (c *Cluster) AwaitWhole(tb testing.TB) {
 	tb.Helper()
 	c.await(tb, func(state string) bool { return strings.Count(state, " follows, and has everything") == len(c.Addrs)-1 })
-	for _, p := range c.Nodes {
-		if err := p.Ready(20 * time.Second); err != nil {
+	for i, p := range c.Nodes {
+		if err := p.Ready(testwait.Timeout); err != nil {
 			tb.Fatal(err)
 		}
+		// After a restart, the leader's report may still be about the node's previous process.
+		Await(tb, c.Addrs[i]+" to hear the leader", func() bool {
+			state, err := c.Do(i, "INFO", "replication")
+			return err == nil && !strings.Contains(state, "leader:nobody")
+		})
 	}
 }
 
@@ -101,11 +107,9 @@ func (c *Cluster) DialLeader(tb testing.TB) *Conn {
 func (c *Cluster) await(tb testing.TB, fits func(state string) bool) int {
 	tb.Helper()
 	last := make([]string, len(c.Addrs))
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for late := time.After(30 * time.Second); ; {
+	for range testwait.Polls() {
 		for i := range c.Addrs {
-			state, err := c.Do(i, "INFO", "replication")
+			state, err := c.doWithin(testwait.Workload(probeTime), i, "INFO", "replication")
 			if last[i] = state; err != nil {
 				last[i] = err.Error()
 			}
@@ -113,20 +117,21 @@ func (c *Cluster) await(tb testing.TB, fits func(state string) bool) int {
 				return i
 			}
 		}
-		select {
-		case <-poll.C:
-		case <-late:
-			tb.Fatalf("the cluster does not get ready:\n%s", strings.Join(last, "\n"))
-		}
 	}
+	tb.Fatalf("the cluster does not get ready:\n%s", strings.Join(last, "\n"))
+	return -1
 }
 
-// doTime is how long Do waits for a reply.
-const doTime = 5 * time.Second
+// probeTime is how long a poll waits for one node, which the test may have suspended, before it asks the next.
+const probeTime = 5 * time.Second
 
 // Do runs a command on a node, on a connection of its own, and returns the reply as text.
 func (c *Cluster) Do(i int, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), doTime)
+	return c.doWithin(testwait.Timeout, i, args...)
+}
+
+func (c *Cluster) doWithin(limit time.Duration, i int, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	conn, err := respclient.Dial(ctx, c.Addrs[i])
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // largestFiller protects the real disk from a test that has mounted nothing.
@@ -38,7 +39,8 @@ func FillDisk(tb testing.TB, dir string) (free func()) {
 	return LeaveFree(tb, dir, 512<<10)
 }
 
-// LeaveFree writes a file that leaves so many bytes free on a disk of MountDisk, until free is called.
+// LeaveFree writes a file that leaves at most so many bytes free on a disk of MountDisk, until free is called. Another call extends the
+// file by what has become free since.
 func LeaveFree(tb testing.TB, dir string, bytes int) (free func()) {
 	tb.Helper()
 	var fs syscall.Statfs_t
@@ -46,22 +48,19 @@ func LeaveFree(tb testing.TB, dir string, bytes int) (free func()) {
 		tb.Fatal(err)
 	}
 	name, size := filepath.Join(dir, "filler"), max(min(largestFiller, int(fs.Bavail)*int(fs.Bsize))-bytes, 0)
-	if err := os.WriteFile(name, make([]byte, size), 0o600); err != nil && !errors.Is(err, syscall.ENOSPC) {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err == nil {
+		_, err = f.Write(make([]byte, size))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil && !errors.Is(err, syscall.ENOSPC) {
 		tb.Fatal(err)
 	}
 	return func() { os.Remove(name) }
 }
 
-// Await polls until done returns true, and fails the test after 30 s.
+// Await is testwait.For.
 func Await(tb testing.TB, what string, done func() bool) {
 	tb.Helper()
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for late := time.After(30 * time.Second); !done(); {
-		select {
-		case <-poll.C:
-		case <-late:
-			tb.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	testwait.For(tb, what, done)
 }

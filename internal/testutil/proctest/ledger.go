@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A Ledger records the outcomes of one client's writes, which it numbers from 1 and sends once each. A write that was acknowledged
@@ -47,7 +48,7 @@ func (l *Ledger) Write(write func(n int) error) error {
 
 // Run repeats Write, at most once per interval, until ctx ends.
 func (l *Ledger) Run(ctx context.Context, interval time.Duration, write func(n int) error) {
-	pace := time.NewTicker(interval)
+	pace := time.NewTicker(testwait.Workload(interval))
 	defer pace.Stop()
 	for ; ctx.Err() == nil; <-pace.C {
 		_ = l.Write(write)

@@ -8,7 +8,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 var victim = flag.String("victim", "", "the executable of a server that the test starts, to be killed then: it passes this flag to itself")
@@ -34,18 +35,12 @@ func TestNoServerOutlivesItsTest(t *testing.T) {
 	}
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	poll, late := time.NewTicker(10*time.Millisecond), time.After(5*time.Second)
-	defer poll.Stop()
-	for {
+	for range testwait.Polls() {
 		c, err := net.Dial("tcp", addr)
 		if err != nil {
 			return
 		}
 		c.Close()
-		select {
-		case <-poll.C:
-		case <-late:
-			t.Fatal("the server goes on without its test")
-		}
 	}
+	t.Fatal("the server still runs without its test")
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Process is one run of `evald serve`. Its methods may be called from any goroutine, except those that take the test.
@@ -63,27 +64,23 @@ func RunAt(bin, addr string, args ...string) (*Process, error) {
 // Ready waits until the server has loaded its store and answers PING. login is the AUTH command that it
 // asks for, if any. The error has the server's log.
 func (p *Process) Ready(limit time.Duration, login ...string) error {
-	deadline := time.After(limit)
-	poll := time.NewTicker(2 * time.Millisecond)
-	defer poll.Stop()
-	for {
-		last := p.ping(login)
-		if last == nil {
+	var err error
+	for range testwait.PollsWithin(limit) {
+		if err = p.ping(login); err == nil {
 			return nil
 		}
 		select {
-		case <-poll.C:
 		case <-p.Done:
 			return fmt.Errorf("the server ended:\n%s", p.Log())
-		case <-deadline:
-			return fmt.Errorf("the server does not answer: %w\n%s", last, p.Log())
+		default:
 		}
 	}
+	return fmt.Errorf("the server does not answer: %w\n%s", err, p.Log())
 }
 
 // ping asks once. It waits a second for a server that accepts the connection and says nothing.
 func (p *Process) ping(login []string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Workload(time.Second))
 	defer cancel()
 	c, err := respclient.Dial(ctx, p.Addr)
 	if err != nil {
@@ -132,7 +129,7 @@ func (p *Process) AwaitExit(tb testing.TB, reason string) {
 	tb.Helper()
 	select {
 	case <-p.Done:
-	case <-time.After(30 * time.Second):
+	case <-time.After(testwait.Timeout):
 		tb.Fatalf("%s still runs, want an exit with %q", p.Addr, reason)
 	}
 	if !strings.Contains(p.Log(), reason) {

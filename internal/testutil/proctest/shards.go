@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Shards is a sharded cluster of real processes. The embedded Cluster has the supervisors, one per machine.
@@ -74,17 +74,13 @@ func Do(addr string, args ...string) (string, error) {
 // Eventually waits until check returns nil.
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
-	poll := time.NewTicker(20 * time.Millisecond)
-	defer poll.Stop()
-	for start := time.Now(); ; <-poll.C {
-		err := check()
-		if err == nil {
+	var err error
+	for range testwait.Polls() {
+		if err = check(); err == nil {
 			return
 		}
-		if time.Since(start) > 30*time.Second {
-			tb.Fatal(err)
-		}
 	}
+	tb.Fatal(err)
 }
 
 // LeaderAddr waits until a shard has a leader, and returns its address.

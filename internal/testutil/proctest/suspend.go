@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Suspend sends SIGSTOP and waits until the process has stopped or ended. The signal alone is not enough: threads stop one by one,
@@ -21,10 +22,8 @@ func Suspend(pid int) error {
 }
 
 func awaitStopped(pid int) {
-	poll := time.NewTicker(time.Millisecond)
-	defer poll.Stop()
-	for hasRunningThread(pid) {
-		<-poll.C
+	if !testwait.Until(func() bool { return !hasRunningThread(pid) }) {
+		panic(fmt.Sprintf("process %d still runs after SIGSTOP", pid))
 	}
 }
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Start runs a redis-server without persistence until the test ends and returns its address.
@@ -59,23 +59,21 @@ func start(tb testing.TB, bin string, args []string) string {
 	go func() { cmd.Wait(); close(exited) }()
 	stop := func() { cmd.Process.Kill(); <-exited }
 
-	deadline := time.After(20 * time.Second)
-	for poll := time.NewTicker(5 * time.Millisecond); ; {
+	for range testwait.Polls() {
 		if answers(addr) {
-			poll.Stop()
 			tb.Cleanup(stop)
 			return addr
 		}
 		select {
-		case <-poll.C:
 		case <-exited:
 			return ""
-		case <-deadline:
-			stop()
-			log, _ := os.ReadFile(filepath.Join(dir, "redis.log"))
-			tb.Fatalf("redis-server on %s does not answer; its log:\n%s", addr, log)
+		default:
 		}
 	}
+	stop()
+	log, _ := os.ReadFile(filepath.Join(dir, "redis.log"))
+	tb.Fatalf("redis-server on %s does not answer; its log:\n%s", addr, log)
+	return ""
 }
 
 // answers reports whether the server at addr is ready. A refusal for want of a right is an answer, too.

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // Bucket is the name of the only bucket.
@@ -137,7 +139,7 @@ func (s *Server) choose() (Faults, fault) {
 }
 
 func (s *Server) wait(r *http.Request, d time.Duration) {
-	timer := time.NewTimer(d)
+	timer := time.NewTimer(testwait.Workload(d))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

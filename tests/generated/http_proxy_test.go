@@ -1,0 +1,8 @@
+package generated
+
+import "testing"
+
+func TestTypeScriptBehindAProxy(t *testing.T) {
+	buildTS(t)
+	command(t, ".", nil, "node", "http_proxy.mjs")
+}
