@@ -83,7 +83,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 		h.oldest = sessionProtocol
 	}
 	if h.keys == nil {
-		if h.keys, err = newKeyring(o.Secret, o.Salt); err != nil {
+		if h.keys, err = newKeyring(o.Secret, saltFor(o)); err != nil {
 			return nil, err
 		}
 	}

@@ -2,6 +2,8 @@ package peer
 
 import (
 	"bytes"
+	"errors"
+	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -41,4 +43,49 @@ func TestUnverifiedSaltIsDerivedOnce(t *testing.T) {
 			t.Errorf("an authenticated dialer waits %v, want no wait", took)
 		}
 	})
+}
+
+func TestPrecomputedKeyIsTheDerivedOne(t *testing.T) {
+	k := key(t, "").keys
+	if want, err := k.derive([]byte(noSecretSalt)); err != nil || !bytes.Equal(k.own, want) {
+		t.Errorf("the key without a secret is %x, want %x (%v)", k.own, want, err)
+	}
+}
+
+func TestNodesWithoutSecretDeriveNoKey(t *testing.T) {
+	dialer, listener := patientHandshaker(t, Options{Salt: salt{1}}), key(t, "")
+	x, y := net.Pipe()
+	if _, _, errA, errB := meet(x, y, dialer, listener); errA != nil || errB != nil {
+		t.Fatal(errA, errB)
+	}
+	if n := len(listener.keys.unverified); n != 0 {
+		t.Errorf("the listener has derived %d keys, want none", n)
+	}
+}
+
+func TestSecretsKeepARandomSalt(t *testing.T) {
+	for _, o := range []Options{{Secret: "s"}, {AlternateSecret: "s"}} {
+		for _, k := range patientHandshaker(t, o).accepted() {
+			if string(k.salt[:]) == noSecretSalt || k.salt == (salt{}) {
+				t.Errorf("secret %q, alternate %q: the salt is %q, want a random one", o.Secret, o.AlternateSecret, k.salt)
+			}
+		}
+	}
+}
+
+// The other node has a random salt, as 0.5.0 has even without a secret.
+func TestFixedSaltMeetsRandomSalt(t *testing.T) {
+	for secret, want := range map[string]error{"": nil, "s": errSecret} {
+		keys, err := newKeyring(secret, salt{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fixed, random := key(t, ""), patientHandshaker(t, Options{keys: keys})
+		for dialer, listener := range map[*handshaker]*handshaker{fixed: random, random: fixed} {
+			x, y := net.Pipe()
+			if _, _, errA, errB := meet(x, y, dialer, listener); !errors.Is(errA, want) || !errors.Is(errB, want) {
+				t.Errorf("other secret %q, dialer's salt %q: %v and %v, want %v", secret, dialer.keys.salt, errA, errB, want)
+			}
+		}
+	}
 }

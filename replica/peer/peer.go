@@ -60,7 +60,7 @@ type Options struct {
 	// RefuseLegacy refuses nodes that only speak peer protocol 1.
 	RefuseLegacy bool
 	// Salt must be random, or zero to have one chosen. The shards of a machine share one, so that a listener derives a
-	// key per machine and not per process.
+	// key per machine and not per process. A node without any secret uses a fixed salt instead.
 	Salt [16]byte
 
 	// ElectionTimeout and SnapshotRate apply until Tune is called. Zero stands for the default.

@@ -5,6 +5,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/hex"
 	"sync"
 	"time"
 
@@ -22,6 +23,21 @@ const (
 	// repeating a salt does not let it guess faster.
 	guessTime = 50 * time.Millisecond
 )
+
+// An empty secret needs no protection from guessing. So nodes without any secret share one salt, whose key is precomputed. To an earlier
+// release it is a salt like any other.
+const (
+	noSecretSalt = "evald: no secret"
+	noSecretKey  = "554224cf15c389152dd6a9e3d60748fa59690845871472934d6f3bff7957c6b2"
+)
+
+// saltFor returns the salt that a node dials with, or zero for a random one. An alternate secret shares it, and needs it to be random.
+func saltFor(o Options) salt {
+	if o.Secret == "" && o.AlternateSecret == "" {
+		return salt([]byte(noSecretSalt))
+	}
+	return o.Salt
+}
 
 // keyring holds the keys of the secret. The dialer proves itself first, so it chooses the salt, once per process:
 // a false listener then gains nothing from a precomputed dictionary.
@@ -45,7 +61,11 @@ func newKeyring(secret string, s salt) (k *keyring, err error) {
 	if s == (salt{}) {
 		rand.Read(k.salt[:])
 	}
-	k.own, err = k.derive(k.salt[:])
+	if secret == "" && string(s[:]) == noSecretSalt {
+		k.own, err = hex.DecodeString(noSecretKey)
+	} else {
+		k.own, err = k.derive(k.salt[:])
+	}
 	k.verified, k.unverified = map[salt][]byte{}, map[salt][]byte{}
 	k.legacy = sync.OnceValues(func() ([]byte, error) { return k.derive([]byte(legacySalt)) })
 	return k, err
