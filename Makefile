@@ -1,4 +1,4 @@
-# Everything a developer runs. `make ci` is what CI runs.
+# Everything a developer runs. `make ci` is the gate that every change must pass.
 GO ?= go
 # No C compiler is needed, and tests share what a build has compiled. Only the race detector needs cgo.
 export CGO_ENABLED := 0
@@ -9,8 +9,9 @@ STAMP = -X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)
 # optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain. With -trimpath, all
 # checkouts on a machine share Go's build cache.
 QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
-run test test-all stress mutations: export GOFLAGS := $(QUICK_FLAGS)
-.PHONY: help checks benchmarks run build test test-all stress peers race lint lint-scripts cross fuzz-smoke bench lua-bench ci
+run test test-slow slow-packages stress mutations lint race race-report cross apidiff: export GOFLAGS := $(QUICK_FLAGS)
+.PHONY: help checks benchmarks run build test test-all test-slow slow-packages stress peers node-packages
+.PHONY: race race-report lint lint-scripts cross fuzz-smoke bench lua-bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
@@ -31,12 +32,16 @@ run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald for production and benchmarks, with profile-guided optimization
 	$(GO) build -trimpath -pgo=default.pgo -ldflags "$(STAMP)" -o evald .
-# tests/slow.txt divides the tests between these two.
+# tests/slow.txt divides the tests between test and test-slow. A timeout is at least three times what the longest package takes.
 test: ## run the quick tests, which need only Go; unchanged packages come from Go's cache
 	@echo "Compiling. Without an earlier make run, the first result takes a few minutes."
 	$(GO) run ./internal/testutil/testreport quick -timeout 60m -p 3 -vet=off
-test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
-	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 60m -p 3 -vet=off
+test-slow: ## run the tests with browsers, other languages, Redis and clusters of processes, one package at a time: PKG=./tests/cluster
+	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 75m -vet=off $(addprefix ./,$(PKG:./%=%))
+test-all: test ## run the quick tests, then the slow ones
+	@$(MAKE) --no-print-directory test-slow
+slow-packages:
+	@$(GO) run ./internal/testutil/testreport $@
 stress: ## repeat the quick tests uncached and shuffled under CPU load: ROUNDS=5 PKG=./server RUN=regexp COUNT=1 LOAD= SEED= TIER=all
 	@$(GO) run ./internal/testutil/testreport stress $(call option,ROUNDS,rounds) $(call option,COUNT,count) $(call option,LOAD,load) \
 	  $(call option,SEED,seed) $(call option,TIER,tier) $(call option,RUN,run) $(PKG)
@@ -49,6 +54,10 @@ peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Re
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge seaweedfs=4.18 >/dev/null
 .peers/helm:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge $(filter kubernetes-helm=%,$(RELEASE_TOOLS)) >/dev/null
+# npm writes node_modules/.package-lock.json last.
+node-packages: $(addsuffix /node_modules/.package-lock.json,.ci clients/ts tests/clients examples/om)
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && npm ci --prefer-offline --loglevel=error --no-audit --no-fund
 # TestRaceCoversGoroutines fails if a package that starts goroutines is missing here.
 RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replica/... ./bench/... ./cli/... ./client/... ./evaldtest ./metrics \
   ./internal/base/handoff ./internal/base/redial ./internal/base/tcpconn ./internal/datatype/search/ann ./internal/feature/archive/... \
@@ -57,14 +66,19 @@ RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replic
 # Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
 RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m -skip '^TestSimulate'
-race: ## [checks/static] run the tests of what has goroutines under the race detector
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACE_FLAGS) $(RACE_PACKAGES)
+# The packages run one at a time. -p 1 also limits the compiler, so the build comes first.
+race: ## [checks/static] run the tests of what has goroutines under the race detector: PKG=./server RUN=regexp
+	CGO_ENABLED=1 $(GO) build -race $(NOT_INSTRUMENTED) ./internal/app
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACE_FLAGS) -count=1 -p 1 $(if $(JSON),-json) $(call option,RUN,run) \
+	  $(or $(PKG),$(RACE_PACKAGES))
+race-report:
+	@$(GO) run ./internal/testutil/testreport make race
 lint: ## vet, gofmt, staticcheck and the house rules
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet -pgo=off ./...
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+	GOGC=400 $(GO) tool -modfile=.ci/tools.mod staticcheck ./...
 	$(GO) test ./internal/testutil/lint
-lint-scripts: ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
+lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
 	.ci/lint-scripts
 cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
@@ -90,5 +104,5 @@ bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the p
 bench-%:
 	@$(MAKE) --no-print-directory bench NAME=$*
 lua-bench: bench-lua
-ci: ## what CI runs
+ci: ## run the gate; .ci/full runs the remaining tests
 	.ci/run

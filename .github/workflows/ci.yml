@@ -17,14 +17,13 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
-    # .ci/run installs Debian's packages as root. Tests mount small disks and create network namespaces.
+    # .ci/run installs Debian's packages as root.
     container:
       image: golang:1.26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # make apidiff builds earlier releases
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: .ci/run

@@ -18,6 +18,11 @@ jobs:
       contents: read
     uses: ./.github/workflows/ci.yml
 
+  full:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/full.yml
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -45,7 +50,7 @@ jobs:
 
   # Only this job may write, and it builds nothing.
   publish:
-    needs: [ci, build]
+    needs: [ci, full, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     environment: release

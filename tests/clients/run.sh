@@ -65,7 +65,7 @@ npm ci --silent --no-audit --no-fund
 node session.mjs "127.0.0.1:$port"
 [ -z "$redis_port" ] || node session.mjs "127.0.0.1:$redis_port"
 echo "== Redis OM"
-npm install --prefix ../../examples/om --silent --no-audit --no-fund --no-package-lock
+npm ci --prefix ../../examples/om --silent --no-audit --no-fund
 REDIS_URL=redis://127.0.0.1:$port node ../../examples/om/main.mjs
 echo "== go-redis, redis-cli, ioredis and node-redis by TLS, with certificates for passwords"
 go test -count=1 -run 'TestTLS$' . -args -node

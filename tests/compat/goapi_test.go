@@ -19,7 +19,8 @@ import (
 	"testing"
 )
 
-const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
+// toolModule selects the module file that pins apidiff.
+const toolModule = "-modfile=.ci/tools.mod"
 
 var (
 	private = regexp.MustCompile(`/(internal|tests|examples)(/|$)`)
@@ -33,9 +34,11 @@ func TestAPIDiff(t *testing.T) {
 	}
 	t.Setenv("GOFLAGS", strings.TrimSpace(run(t, root, "go", "env", "GOFLAGS"))+" -pgo=off -buildvcs=false")
 	current, all := filepath.Join(t.TempDir(), "api"), releases(t)
-	exportAPI(t, root, current)
+	apidiff := filepath.Join(t.TempDir(), "apidiff")
+	run(t, root, "go", "build", toolModule, "-o", apidiff, "golang.org/x/exp/cmd/apidiff")
+	exportAPI(t, apidiff, root, current)
 	for i, release := range all {
-		report := run(t, root, "go", "run", apidiff, "-m", "-incompatible", releasedAPI(t, release), current)
+		report := run(t, root, apidiff, "-m", "-incompatible", releasedAPI(t, apidiff, release), current)
 		for _, change := range lines(report) {
 			name, what, _ := strings.Cut(change, ": ")
 			switch {
@@ -49,21 +52,22 @@ func TestAPIDiff(t *testing.T) {
 	}
 }
 
-func exportAPI(t *testing.T, dir, file string) {
-	run(t, dir, "go", "run", apidiff, "-m", "-w", file, module)
+func exportAPI(t *testing.T, apidiff, dir, file string) {
+	run(t, dir, apidiff, "-m", "-w", file, module)
 }
 
 // releasedAPI returns the file with a release's API. Exporting it compiles the whole release, so the user's cache directory keeps it.
-func releasedAPI(t *testing.T, release string) string {
+func releasedAPI(t *testing.T, apidiff, release string) string {
 	cache, err := os.UserCacheDir()
 	check(t, err)
-	file := filepath.Join(cache, "evald", filepath.Base(apidiff), runtime.Version()+"-"+runtime.GOOS+"-"+runtime.GOARCH, release)
+	version := strings.TrimSpace(run(t, root, "go", "list", toolModule, "-m", "-f", "{{.Version}}", "golang.org/x/exp"))
+	file := filepath.Join(cache, "evald", "apidiff@"+version, runtime.Version()+"-"+runtime.GOOS+"-"+runtime.GOARCH, release)
 	if !exists(file) {
 		partial := fmt.Sprint(file, ".", os.Getpid())
 		check(t, os.MkdirAll(filepath.Dir(file), 0o755))
 		dir := checkout(t, release)
 		skipBodies(t, dir)
-		exportAPI(t, dir, partial)
+		exportAPI(t, apidiff, dir, partial)
 		check(t, os.Rename(partial, file))
 	}
 	return file

@@ -1,7 +1,10 @@
 // Testreport runs the module's tests from its root, and summarizes the results:
 //
-//	testreport quick|slow [flags of go test]
+//	testreport quick [flags of go test]
+//	testreport slow [flags of go test] [./package...]    one package at a time
+//	testreport slow-packages                             lists the directories that have slow tests
 //	testreport stress [options] [packages]
+//	testreport make TARGET                               for a target that runs go test and takes JSON, PKG and RUN
 //
 // It prints a line per package, then the output of what failed, and one line of counts. The log of each failed package is kept
 // in .failures. With CI=true, a test that was skipped for a missing dependency fails the run.
@@ -14,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 )
@@ -28,15 +32,49 @@ func main() {
 }
 
 func run(w io.Writer, args []string) error {
-	if len(args) > 0 && args[0] == "stress" {
+	switch {
+	case len(args) == 0:
+	case args[0] == "quick", args[0] == "slow":
+		return runTier(w, args[0] == "slow", args[1:])
+	case args[0] == "slow-packages":
+		return listSlowPackages(w)
+	case args[0] == "stress":
 		return stress(w, args[1:])
+	case args[0] == "make" && len(args) == 2:
+		return runTarget(w, args[1])
 	}
-	if len(args) == 0 || args[0] != "quick" && args[0] != "slow" {
-		return errors.New("usage: testreport quick|slow [flags of go test], or testreport stress [options] [packages]")
+	return errors.New("usage: see go doc ./internal/testutil/testreport")
+}
+
+func listSlowPackages(w io.Writer) error {
+	runs, err := planTier(true)
+	for _, args := range slices.CompactFunc(runs, func(a, b []string) bool { return packageOf(a) == packageOf(b) }) {
+		fmt.Fprintln(w, strings.TrimPrefix(packageOf(args), "./"))
 	}
-	selections, err := planTier(args[0] == "slow")
+	return err
+}
+
+// runTarget summarizes the tests of a make target. They may skip, because the target chooses their flags, such as -short.
+func runTarget(w io.Writer, target string) error {
+	r := newReport(w)
+	r.repeat = func(f failure) string { return fmt.Sprintf("make %s PKG=%s RUN=%s", target, f.pkg, f.pattern()) }
+	if err := collect(r, exec.Command("make", "-s", target, "JSON=yes")); err != nil {
+		return err
+	}
+	clear(r.missing)
+	return r.finish(w, false)
+}
+
+func runTier(w io.Writer, slow bool, args []string) error {
+	selections, err := planTier(slow)
 	if err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "./") }); slow && i >= 0 {
+		if selections, err = onlyPackages(selections, args[i:]); err != nil {
+			return err
+		}
+		args = args[:i]
 	}
 	server, err := proctest.Executable()
 	if err != nil {
@@ -47,16 +85,19 @@ func run(w io.Writer, args []string) error {
 	}
 	r := newReport(w)
 	for _, selection := range selections {
-		if err := goTest(r, slices.Concat(args[1:], selection)); err != nil {
+		if err := goTest(r, slices.Concat(args, selection)); err != nil {
 			return err
 		}
 	}
 	return r.finish(w, os.Getenv("CI") == "true")
 }
 
-// goTest runs go test and adds its results to the report. It returns an error only for a failure that the report does not have.
 func goTest(r *report, args []string) error {
-	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
+	return collect(r, exec.Command("go", append([]string{"test", "-json"}, args...)...))
+}
+
+// collect adds a command's test events to the report. It returns an error only for a failure that the report does not have.
+func collect(r *report, cmd *exec.Cmd) error {
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -69,7 +110,7 @@ func goTest(r *report, args []string) error {
 	readErr := r.read(events)
 	events.Close() // a report that ends early must not block the tests
 	if err := cmd.Wait(); err != nil && len(r.failures) == known {
-		return errors.Join(readErr, fmt.Errorf("go test: %w", err))
+		return errors.Join(readErr, fmt.Errorf("%s: %w", cmd.Args[0], err))
 	}
 	return readErr
 }

@@ -19,6 +19,7 @@ import (
 const (
 	modulePrefix = "github.com/evald/evald/"
 	failureDir   = ".failures"
+	maxSubtests  = 5 // of one test in the summary: a single bug can fail thousands
 )
 
 // errTestsFailed means that the summary has named the failures.
@@ -33,29 +34,32 @@ var (
 
 // A report collects the results of one or more runs of go test.
 type report struct {
-	progress io.Writer               // gets a line when a package ends
-	repeat   func(pkg string) string // returns the command that runs a package again; may be nil
-	count    map[string]int          // tests by result
-	missing  map[string][]string     // tests that lack a dependency, by reason
+	progress io.Writer            // gets a line when a package ends
+	repeat   func(failure) string // returns the command that runs the failed tests again
+	count    map[string]int       // tests by result
+	missing  map[string][]string  // tests that lack a dependency, by reason
 	failures []failure
 }
 
 // A failure is one failed run of a package.
 type failure struct {
-	pkg    string
-	tests  []string // empty if the package failed outside its tests
-	output string
-	log    string // the file that has the output, or why there is none
+	pkg      string
+	tests    []string // empty if the package failed outside its tests
+	output   string
+	excerpts string // the name and messages of each failed test
+	repeat   string
+	log      string // the file that has the output, or why there is none
 }
 
 // packageRun is the state of a package whose tests are running.
 type packageRun struct {
 	output map[string][]string // by unfinished test; the package's own output has the empty name
+	shown  map[string]int      // excerpts by top-level test
 	failed failure
 }
 
 func newReport(progress io.Writer) *report {
-	return &report{progress: progress, count: map[string]int{}, missing: map[string][]string{}}
+	return &report{progress: progress, repeat: failure.goTest, count: map[string]int{}, missing: map[string][]string{}}
 }
 
 // read adds the output of one go test -json.
@@ -75,7 +79,8 @@ func (r *report) read(events io.Reader) error {
 		}
 		p := running[e.Package]
 		if p == nil {
-			p = &packageRun{output: map[string][]string{}, failed: failure{pkg: strings.Replace(e.Package, modulePrefix, "./", 1)}}
+			p = &packageRun{output: map[string][]string{}, shown: map[string]int{}}
+			p.failed.pkg = strings.Replace(e.Package, modulePrefix, "./", 1)
 			running[e.Package] = p
 		}
 		switch e.Action {
@@ -108,15 +113,30 @@ func (r *report) endTest(p *packageRun, test, result string) {
 	r.count[result]++
 	switch result {
 	case "fail":
-		p.failed.output += text
-		if top, _, _ := strings.Cut(test, "/"); !slices.Contains(p.failed.tests, top) {
-			p.failed.tests = append(p.failed.tests, top)
-		}
+		p.fail(test, text)
 	case "skip":
 		reason, name := skipReason(text), p.failed.pkg+"."+test
 		if !expected.MatchString(reason) && !slices.Contains(r.missing[reason], name) {
 			r.missing[reason] = append(r.missing[reason], name)
 		}
+	}
+}
+
+// fail records a failed test. Subtests end before their parent.
+func (p *packageRun) fail(test, output string) {
+	p.failed.output += output
+	top, _, _ := strings.Cut(test, "/")
+	messages := excerpt(output)
+	if p.shown[top] == 0 {
+		p.failed.tests = append(p.failed.tests, top)
+	} else if messages == "" {
+		return
+	}
+	p.shown[top]++
+	if p.shown[top] <= maxSubtests {
+		p.failed.excerpts += "  " + test + "\n" + messages
+	} else if p.shown[top] == maxSubtests+1 {
+		p.failed.excerpts += "  " + top + " has more failures in the log\n"
 	}
 }
 
@@ -133,11 +153,11 @@ func (r *report) endPackage(p *packageRun, result string) {
 	f := p.failed
 	if len(f.tests) == 0 {
 		r.count["fail"]++
+		f.excerpts = excerpt(f.output) // the compiler's
 	}
 	f.output += own
-	if r.repeat != nil {
-		f.output += "To repeat: " + r.repeat(f.pkg) + "\n"
-	}
+	f.excerpts += excerpt(own)
+	f.repeat = r.repeat(f)
 	var err error
 	if f.log, err = saveLog(f); err != nil {
 		f.log = "the log was not saved: " + err.Error()
@@ -150,6 +170,18 @@ func (f failure) String() string {
 	return fmt.Sprintf("FAIL\t%s (%s)", strings.Join(append([]string{f.pkg}, f.tests...), " "), f.log)
 }
 
+// pattern returns a value for -run that selects the failed tests, quoted for a shell.
+func (f failure) pattern() string {
+	if len(f.tests) == 0 {
+		return "."
+	}
+	return "'^(" + strings.Join(f.tests, "|") + ")$'"
+}
+
+func (f failure) goTest() string {
+	return "go test -count=1 -timeout 0 -run " + f.pattern() + " " + f.pkg
+}
+
 // saveLog writes the output of a failure to a new file, and returns its path.
 func saveLog(f failure) (string, error) {
 	if err := os.MkdirAll(failureDir, 0o755); err != nil {
@@ -160,7 +192,7 @@ func saveLog(f failure) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = file.WriteString(f.output)
+	_, err = file.WriteString(f.output + "To repeat: " + f.repeat + "\n")
 	return file.Name(), errors.Join(err, file.Close())
 }
 
@@ -178,7 +210,11 @@ func skipReason(output string) string {
 }
 
 // finish prints the summary, and returns an error if the run has failed. If strict, a missing dependency is a failure.
+// .ci/stages.sh finds the summary by its headings.
 func (r *report) finish(w io.Writer, strict bool) error {
+	for _, f := range r.failures {
+		fmt.Fprint(w, "\n", f.output)
+	}
 	if len(r.missing) > 0 {
 		fmt.Fprintln(w, "\nSkipped, because this machine lacks something:")
 	}
@@ -189,16 +225,12 @@ func (r *report) finish(w io.Writer, strict bool) error {
 		}
 		fmt.Fprintf(w, "  %s (%s%s)\n", reason, tests[0], more)
 	}
-	for _, f := range r.failures {
-		fmt.Fprint(w, "\n", f.output)
-	}
 	fmt.Fprintln(w)
+	if len(r.failures) > 0 {
+		fmt.Fprintln(w, "Failed tests:")
+	}
 	for _, f := range r.failures {
-		fmt.Fprintln(w, f)
-		// Servers' logs can bury these, and a CI service may show only the end of the output.
-		for _, message := range logLine.FindAllString(f.output, 5) {
-			fmt.Fprintf(w, "%.300s\n", message)
-		}
+		fmt.Fprintf(w, "%s\n%s  To repeat: %s\n", f, f.excerpts, f.repeat)
 	}
 	fmt.Fprintf(w, "%d passed, %d failed, %d skipped\n", r.count["pass"], r.count["fail"], r.count["skip"])
 	switch {

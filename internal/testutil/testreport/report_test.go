@@ -64,10 +64,16 @@ func TestOutputEndsWithFailures(t *testing.T) {
 			t.Fatalf("%s: error %v, want %v", name, err, errTestsFailed)
 		}
 		log := r.failures[0].log
-		if want := "\nthe cause\n\nFAIL\t" + c.failed + " (" + log + ")\n1 passed, 1 failed, 0 skipped\n"; !strings.HasSuffix(got, want) {
+		test, repeat := "", "To repeat: go test -count=1 -timeout 0 -run . p\n"
+		if c.failed == "p T" {
+			test, repeat = "  T\n", "To repeat: go test -count=1 -timeout 0 -run '^(T)$' p\n"
+		}
+		want := "\nthe cause\n\nFailed tests:\nFAIL\t" + c.failed + " (" + log + ")\n" + test + "    the cause\n  " + repeat +
+			"1 passed, 1 failed, 0 skipped\n"
+		if !strings.HasSuffix(got, want) {
 			t.Errorf("%s: output\n%s\nwant the end\n%s", name, got, want)
 		}
-		if saved, err := os.ReadFile(log); string(saved) != "the cause\n" {
+		if saved, err := os.ReadFile(log); string(saved) != "the cause\n"+repeat {
 			t.Errorf("%s: the log has %q (%v), want the cause", name, saved, err)
 		}
 	}
@@ -80,8 +86,33 @@ func TestRunWithoutTestsFails(t *testing.T) {
 }
 
 func TestSummaryRepeatsTheFirstMessages(t *testing.T) {
-	_, got, _ := summarize(t, `{"Action":"output","Package":"p","Test":"T","Output":"    a_test.go:1: the cause\n        a log\n"}`, false)
-	if want := ")\n    a_test.go:1: the cause\n0 passed, 1 failed, 0 skipped\n"; !strings.HasSuffix(got, want) {
-		t.Errorf("output\n%s\nwant the end\n%s", got, want)
+	const (
+		cause = "    a_test.go:1: the reply\n         got 1\n        want 2\n"
+		step  = "    a_test.go:2: a step\n"
+		rest  = "        more\n"
+	)
+	steps := func(n int) string { return strings.Repeat(step, n) }
+	for output, want := range map[string]string{
+		cause + rest + "--- FAIL: T (0.00s)\n":                        cause,
+		cause + "    cluster.go:40: the log of node 0, x:1:\n" + rest: cause,
+		steps(9) + cause:                                   steps(3) + "    (4 more messages)\n" + steps(2) + cause,
+		cause + rest + "panic: boom\n":                     cause + "    panic: boom\n",
+		cause + rest + "        FAIL: a.txt:3: no match\n": cause + "        FAIL: a.txt:3: no match\n",
+	} {
+		_, got, _ := summarize(t, fmt.Sprintf(`{"Action":"output","Package":"p","Test":"T","Output":%q}`, output), false)
+		if !strings.Contains(got, ")\n  T\n"+want+"  To repeat: ") {
+			t.Errorf("output\n%s\nwant the excerpt\n%s", got, want)
+		}
+	}
+}
+
+func TestManySubtestsHideNoOtherTest(t *testing.T) {
+	var events strings.Builder
+	for _, test := range strings.Fields("A/1 A/2 A/3 A/4 A/5 A/6 A/7 B") {
+		fmt.Fprintf(&events, `{"Action":"output","Package":"p","Test":%q,"Output":"wrong\n"}`+"\n", test)
+	}
+	const want = "  A/5\n    wrong\n  A has more failures in the log\n  B\n    wrong\n  To repeat: "
+	if _, got, _ := summarize(t, events.String(), false); !strings.Contains(got, want) {
+		t.Errorf("output\n%s\nwant\n%s", got, want)
 	}
 }

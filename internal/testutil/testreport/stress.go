@@ -66,8 +66,8 @@ func (o stressOptions) selection() ([]string, error) {
 }
 
 // repeat returns the command that runs a package's tests in the order of the current round.
-func (o stressOptions) repeat(pkg string) string {
-	command := fmt.Sprintf("make stress PKG=%s TIER=%s SEED=%d ROUNDS=1 COUNT=%d LOAD=%d", pkg, o.tier, o.seed, o.count, o.load)
+func (o stressOptions) repeat(f failure) string {
+	command := fmt.Sprintf("make stress PKG=%s TIER=%s SEED=%d ROUNDS=1 COUNT=%d LOAD=%d", f.pkg, o.tier, o.seed, o.count, o.load)
 	if o.run != "" {
 		command += " RUN='" + strings.ReplaceAll(o.run, "'", `'\''`) + "'"
 	}

@@ -16,7 +16,7 @@ import (
 
 // slowList has a line for each slow package, such as ./tests/chaos, and for each slow test, such as TestSimulate or
 // TestProgram/bench. A test's name counts in every package, and * stands for all subtests of one level.
-// A slow package followed by one of its tests makes that test run last, with no other package beside it.
+// A slow package followed by one of its tests makes that test run in a process of its own, after the others.
 const slowList = "tests/slow.txt"
 
 var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
@@ -56,23 +56,21 @@ func planTier(slow bool) ([][]string, error) {
 	return plan(all, string(list), slow)
 }
 
-// plan returns the arguments for each run of go test that one tier needs.
+// plan returns the arguments for each run of go test that one tier needs. A run of the slow tier has one package, its last argument.
 func plan(all map[string][]string, list string, slow bool) (runs [][]string, err error) {
-	var packages, names, aloneNames []string
-	var alone [][]string
-	mixed := map[string]bool{} // the quick packages with slow tests
+	var packages, names []string
+	alone := map[string][]string{} // by package
+	mixed := map[string]bool{}     // the quick packages with slow tests
 	for line := range strings.Lines(list) {
 		line, _, _ = strings.Cut(line, "#")
 		switch entry, test, _ := strings.Cut(strings.TrimSpace(line), " "); {
 		case entry == "":
 		case test != "":
 			function, _, _ := strings.Cut(test, "/")
-			elsewhere := func(p string) bool { return p != entry && slices.Contains(all[p], function) }
-			if !slices.Contains(packages, entry) || !slices.Contains(all[entry], function) || slices.ContainsFunc(packages, elsewhere) {
-				return nil, fmt.Errorf("%s lists %s %s, which must be a test of only that slow package", slowList, entry, test)
+			if !slices.Contains(packages, entry) || !slices.Contains(all[entry], function) {
+				return nil, fmt.Errorf("%s lists %s %s, which is not a test of a slow package", slowList, entry, test)
 			}
-			aloneNames = append(aloneNames, test)
-			alone = append(alone, []string{"-run", matching([]string{test}), entry})
+			alone[entry] = append(alone[entry], test)
 		case all[entry] != nil:
 			packages = append(packages, entry)
 		default:
@@ -98,10 +96,30 @@ func plan(all map[string][]string, list string, slow bool) (runs [][]string, err
 	if !slow {
 		return [][]string{append([]string{"-skip", pattern}, quick...)}, nil
 	}
-	return append([][]string{
-		append([]string{"-skip", matching(aloneNames)}, packages...),
-		append([]string{"-run", pattern}, slices.Sorted(maps.Keys(mixed))...),
-	}, alone...), nil
+	for _, p := range slices.Sorted(maps.Keys(mixed)) {
+		runs = append(runs, []string{"-run", pattern, p})
+	}
+	for _, p := range packages {
+		runs = append(runs, []string{"-skip", matching(alone[p]), p})
+		for _, test := range alone[p] {
+			runs = append(runs, []string{"-run", matching([]string{test}), p})
+		}
+	}
+	return runs, nil
+}
+
+func packageOf(slowRun []string) string { return slowRun[len(slowRun)-1] }
+
+// onlyPackages returns those runs of the slow tier that test the given packages.
+func onlyPackages(runs [][]string, packages []string) (selected [][]string, err error) {
+	for _, p := range packages {
+		own := slices.DeleteFunc(slices.Clone(runs), func(args []string) bool { return path.Clean(packageOf(args)) != path.Clean(p) })
+		if len(own) == 0 {
+			return nil, fmt.Errorf("%s has no slow tests: see %s", p, slowList)
+		}
+		selected = append(selected, own...)
+	}
+	return selected, nil
 }
 
 // matching returns a pattern for -run or -skip. Package testing compiles each of its alternatives again for every test, so names with
