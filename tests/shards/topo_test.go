@@ -281,8 +281,13 @@ func (t topoTest) halfGrown() {
 	s.Count = 1
 	s.Start(t, 2)
 	t.soon(s.Addrs[2], "SET foo 1 => OK")
+	// The node serves clients before the leader has heard that it has loaded its data.
+	proctest.Eventually(t, func() error {
+		want := proctest.AcrossLines("leads since.*" + s.Addrs[2] + " +follows")
+		_, err := proctest.TryTool(t.bin, "", want, "cluster", "status", "--addr", s.Addrs[2], "--check")
+		return err
+	})
 	tool := toolTest{t.T, t.bin, s.Addrs[2]}
-	tool.run("leads since.*"+s.Addrs[2]+" +follows", "cluster status @ --check")
 	tool.run("!every node", "cluster rebalance @ --timeout 1s")
 }
 
