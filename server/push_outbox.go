@@ -108,13 +108,18 @@ func (o *outbox) deliver(seq uint64) {
 	o.buf = o.buf[:0]
 }
 
+// writeAll writes the invalidations first, so that a client which reacts to a message finds no older value in its cache.
 func (o *outbox) writeAll(seq uint64) {
-	for i := range o.list.len() {
-		if p := o.list.at(i); p.c.flags&closed == 0 {
-			o.write(p, seq)
+	for _, invalidations := range [...]bool{true, false} {
+		for i := range o.list.len() {
+			if p := o.list.at(i); p.invalidates() == invalidations && p.c.flags&closed == 0 {
+				o.write(p, seq)
+			}
 		}
 	}
 }
+
+func (p *push) invalidates() bool { return p.kind == "invalidate" || p.kind == "flush" }
 
 // immediately delivers at once what f publishes. A unit may be running, whose own messages wait for its end.
 func (o *outbox) immediately(f func()) {
