@@ -30,11 +30,12 @@ function browse(main, db) {
     h('div', 'scroll', h('table', 'keys', thead(['Name', 'Type', 'TTL', 'Memory', 'Keys'], i => i > 1), body))));
 
   async function begin() {
-    search_++;
+    const mine = ++search_;
     setParameter('search', search.value);
     ({prefix, pattern} = parseSearch(search.value));
     cursor = '0'; seen = 0; found = new Set(); groups = new Map();
     const [size, info] = await run([['DBSIZE'], ['INFO', 'keyspace']], db);
+    if (mine !== search_) return;
     total = typeof size === 'number' ? size : 0;
     const names = typeof info === 'string' ? [...info.matchAll(/db(\d+):keys=(\d+)/g)].map(m => [Number(m[1]), Number(m[2])]) : [];
     if (!names.some(([n]) => n === db)) names.unshift([db, total]);
@@ -54,7 +55,7 @@ function browse(main, db) {
       do {
         const [reply, exact] = await run([['SCAN', cursor, 'MATCH', pattern, 'COUNT', step],
           ...(seen || !search.value ? [] : [['EXISTS', name]])], db);
-        if (mine !== search_) return; // somebody has typed on
+        if (mine !== search_) return; // outdated
         if (reply instanceof Reply) throw reply;
         if (exact === 1) add(name);
         cursor = reply[0];

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,23 +104,31 @@ func (p *tab) text() string {
 	return v
 }
 
-// sees waits until the page shows a text.
+// sees waits until the page shows a text. A scan takes hundreds of requests, so the wait goes on while its status changes.
 func (p *tab) sees(texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
-		ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
-		shown := chromedp.Poll[bool](fmt.Sprintf("document.body?.innerText.toLowerCase().includes(%q)", strings.ToLower(text)),
-			chromedp.WithPollingInterval(50*time.Millisecond),
-			chromedp.WithPollingTimeout(testwait.Timeout))
-		_, err := chromedp.Run(ctx, shown)
-		for err != nil && ctx.Err() == nil { // a change of user reloads the page, which interrupts the poll
-			_, err = chromedp.Run(ctx, shown)
-		}
-		cancel()
-		if err != nil {
-			p.t.Fatalf("the page does not show %q: %v\nbut: %.3000s", text, err, p.text())
+		var statuses []string
+		for err := p.pollText(text); err != nil; err = p.pollText(text) {
+			status := p.eval(`document.querySelector('.count[role=status]:has(+ button)')?.textContent ?? ''`)
+			if status == "" || slices.Contains(statuses, status) {
+				p.t.Fatalf("the page does not show %q: %v\nbut: %.3000s", text, err, p.text())
+			}
+			statuses = append(statuses, status)
 		}
 	}
+}
+
+func (p *tab) pollText(text string) error {
+	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
+	defer cancel()
+	shown := chromedp.Poll[bool](fmt.Sprintf("document.body?.innerText.toLowerCase().includes(%q)", strings.ToLower(text)),
+		chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(testwait.Timeout))
+	_, err := chromedp.Run(ctx, shown)
+	for err != nil && ctx.Err() == nil { // a change of user reloads the page, which interrupts the poll
+		_, err = chromedp.Run(ctx, shown)
+	}
+	return err
 }
 
 // awaits waits until the promise of a JavaScript expression gives true.

@@ -43,13 +43,14 @@ func (s *site) do(t *testing.T, commands ...string) {
 
 func TestConsole(t *testing.T) {
 	browser, bin := newBrowser(t), proctest.Build(t)
-	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin)) })
+	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin, "--in-memory")) }) // the host's disk may be a finding
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })
 	t.Run("HotKeys", func(t *testing.T) { testHotKeys(t, browser, newSite(t, bin)) })
 	t.Run("Reconnect", func(t *testing.T) { testReconnect(t, browser, newSite(t, bin)) })
 	t.Run("Prompt", func(t *testing.T) { testPrompt(t, browser, newSite(t, bin)) })
 	t.Run("MovingButton", func(t *testing.T) { testMovingButton(t, browser) })
 	t.Run("AddAndSearch", func(t *testing.T) { testAddAndSearch(t, browser, newSite(t, bin)) })
+	t.Run("OvertakenSearch", func(t *testing.T) { testOvertakenSearch(t, browser, newSite(t, bin)) })
 	t.Run("MessagePack", func(t *testing.T) { testMessagePack(t, browser, newSite(t, bin)) })
 	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
 	t.Run("Document", func(t *testing.T) { testDocument(t, browser, newSite(t, bin)) })

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"testing"
 )
 
@@ -23,17 +22,7 @@ func testScripts(t *testing.T, browser context.Context, s *site) {
 	p.press("gs")
 	p.sees("EVAL moveJob 0")
 	p.press("gu")
-	p.scansUntil("All 210 k keys")
 	p.sees("All 210 k keys were scanned.", "leaderboard:chess", "ann 7")
 	p.press("gk")
-	p.scansUntil("The first 100 k of 210 k keys")
-}
-
-// scansUntil waits until a scan has that status. It takes hundreds of requests, so the timeout applies to each step of its progress.
-func (p *tab) scansUntil(want string) {
-	p.t.Helper()
-	const read = `(document.querySelector('main').innerText.match(/(All|The first) .*? keys/)?.[0] ?? '')`
-	for status := ""; status != want; status = p.eval(read) {
-		p.awaits(fmt.Sprintf("(%s !== %q)", read, status))
-	}
+	p.sees("The first 100 k of 210 k keys")
 }
