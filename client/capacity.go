@@ -33,11 +33,20 @@ type inquiry struct {
 }
 
 // isFull reports whether a server of rdb refuses connections because of maxclients. It returns false if ctx ends first.
+// The "no" of an inquiry that began earlier does not count: it may have spent its whole timeout in a stall of the server.
 func (c *capacity) isFull(ctx context.Context, rdb redis.UniversalClient) bool {
 	c.mu.Lock()
-	q := c.current
-	if q == nil {
-		q = &inquiry{done: make(chan struct{})}
+	earlier := c.current
+	c.mu.Unlock()
+	return earlier != nil && earlier.await(ctx) || ctx.Err() == nil && c.inquire(rdb).await(ctx)
+}
+
+// inquire returns the running inquiry, or starts one.
+func (c *capacity) inquire(rdb redis.UniversalClient) *inquiry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current == nil {
+		q := &inquiry{done: make(chan struct{})}
 		c.current = q
 		go func() {
 			q.full = anyNodeRefuses(rdb)
@@ -47,7 +56,10 @@ func (c *capacity) isFull(ctx context.Context, rdb redis.UniversalClient) bool {
 			close(q.done)
 		}()
 	}
-	c.mu.Unlock()
+	return c.current
+}
+
+func (q *inquiry) await(ctx context.Context) bool {
 	select {
 	case <-q.done:
 		return q.full

@@ -128,12 +128,12 @@ func (d *watchdog) unpark() {
 }
 
 // lose records that w will get no reply. The next reply for its id shows that there is no outage. So does a timeout of go-redis
-// that expired while replies were arriving.
+// if replies were arriving for most of that time. The server may stall briefly just as it expires.
 func (d *watchdog) lose(w *waiter, timedOut bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w.lost, w.lostAt = true, d.now()
-	if timedOut && w.heard > w.started && w.lostAt-w.heard <= 2*maxTick {
+	if timedOut && w.heard > w.started && w.lostAt-w.heard <= max(2*maxTick, w.heard-w.started) {
 		w.expire(d.shed(w))
 	}
 }

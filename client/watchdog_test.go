@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,22 @@ func TestCheckTellsOutagesFromBacklogs(t *testing.T) {
 			took := time.Since(start)
 			if !errors.Is(err, c.want) || isOutage(err) != (c.want == errNoReply) || took < c.after || took > c.after+3*tickInterval {
 				t.Errorf("%s: %v after %v, want %v after %v", name, err, took, c.want, c.after)
+			}
+		})
+	}
+}
+
+// The driver gives up after 400 ms. From then on the server is busy with abandoned requests, and no reply is seen.
+func TestDriverTimeoutDuringAStall(t *testing.T) {
+	for lastReply, want := range map[time.Duration]error{20 * time.Millisecond: errNoReply, 250 * time.Millisecond: errOverloaded} {
+		testGuard(t, func(t *testing.T, g *guard) {
+			go g.check(t.Context(), "ann", answeredAfter(lastReply), unanswered)
+			timesOut := func(context.Context) error {
+				time.Sleep(testwait.Virtual(400 * time.Millisecond))
+				return os.ErrDeadlineExceeded
+			}
+			if err := g.check(t.Context(), "ann", timesOut, unanswered); !errors.Is(err, want) {
+				t.Errorf("last reply after %v: got %v, want %v", lastReply, err, want)
 			}
 		})
 	}

@@ -76,5 +76,7 @@ function refusal({ host = 'localhost', port = 6379, path, tls }: Address): Promi
 export function capacity(client: object): () => Promise<boolean> {
   const ask = async () => Promise.any(addresses(client as Driver).map(refusal));
   let current: Promise<boolean> | undefined;
-  return () => (current ??= ask().then(() => true, () => false).finally(() => (current = undefined)));
+  const inquire = () => (current ??= ask().then(() => true, () => false).finally(() => (current = undefined)));
+  // The "no" of an inquiry that began earlier does not count: it may have spent its whole timeout in a stall of the server.
+  return async () => (await current) === true || inquire();
 }

@@ -109,11 +109,12 @@ export class Watchdog {
 
   /**
    * Records that a request will get no reply. The next reply for its id shows that there is no outage. So does a timeout of the
-   * driver that expired while replies were arriving.
+   * driver if replies were arriving for most of that time. The server may stall briefly just as it expires.
    */
   lose(waiter: Waiter, timedOut: boolean): void {
     waiter.lostAt = this.now();
-    if (timedOut && waiter.heard > waiter.started && waiter.lostAt - waiter.heard <= 2 * MAX_TICK) {
+    const answering = waiter.heard - waiter.started;
+    if (timedOut && answering > 0 && waiter.lostAt - waiter.heard <= Math.max(2 * MAX_TICK, answering)) {
       this.remove(waiter);
       waiter.expire(this.shed(waiter));
     }

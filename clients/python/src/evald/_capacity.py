@@ -79,11 +79,16 @@ class Capacity:
                 with lock if lock and not hasattr(lock, "__aenter__") else nullcontext():
                     idle.sort(key=_is_open)
 
+    def running(self) -> Future[bool] | None:
+        """The inquiry that is under way. After a fork there is none."""
+        current = self._current
+        return current[1] if current and current[0].is_alive() and not current[1].done() else None
+
     def is_full(self) -> Future[bool]:
         """Whether a server of the client refuses connections because of maxclients."""
         with self._lock:
-            if self._current and self._current[0].is_alive() and not self._current[1].done():  # not after a fork
-                return self._current[1]
+            if running := self.running():
+                return running
             result: Future[bool] = Future()
             result.set_running_or_notify_cancel()  # one caller may give up, the others wait on
             try:

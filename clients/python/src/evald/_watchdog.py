@@ -131,13 +131,13 @@ class Watchdog:
     def lose(self, waiter: Waiter, *, timed_out: bool) -> None:
         """Records that a request will get no reply.
 
-        The next reply for its id shows that there is no outage. So does a timeout of redis-py that expired while
-        replies were arriving.
+        The next reply for its id shows that there is no outage. So does a timeout of redis-py if replies were
+        arriving for most of that time. The server may stall briefly just as it expires.
         """
         with self._lock:
             waiter.lost_at = self._now()
-            answering = waiter.heard > waiter.started and waiter.lost_at - waiter.heard <= 2 * MAX_TICK
-            if (timed_out and answering) or not self._ticker:
+            answering, silence = waiter.heard - waiter.started, waiter.lost_at - waiter.heard
+            if (timed_out and answering > 0 and silence <= max(2 * MAX_TICK, answering)) or not self._ticker:
                 waiter.verdict = self._shed(waiter)
 
     def abandon(self, done: Callable[[], bool]) -> None:

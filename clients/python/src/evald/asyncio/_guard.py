@@ -126,7 +126,7 @@ class Guard:
         waiter = Waiter(self._seconds, id, changed.set)
         job: Job[T] | None = None
         probes: list[Job[Any]] = []
-        inquiry: Job[bool] | None = None
+        inquiries: list[Job[bool]] = []
         failure: BaseException | None = None
         watchdog.add(waiter, Ticker)
         try:
@@ -159,12 +159,11 @@ class Guard:
                 if probe and waiter.probe_due:
                     waiter.probe_due = False
                     probes.append(Job(probe, changed.set))
-                    if not inquiry or inquiry.done():
-                        inquiry = Job(self._is_server_full, changed.set)
+                    inquiries.append(Job(self._is_server_full, changed.set))
                 await changed.wait()
         finally:
             watchdog.remove(waiter)
-            for running in (job, inquiry, *probes):
+            for running in (job, *inquiries, *probes):
                 if running:
                     running.cancel()
 
@@ -187,7 +186,8 @@ class Guard:
 
     async def _is_server_full(self) -> bool:
         """Asks the server. Recent evidence counts too, because a connection may have become free since the refusal."""
-        if await outcome(self._log.capacity.is_full()):
+        earlier = self._log.capacity.running()  # its "no" may only mean that it has timed out in a stall of the server
+        if (earlier is not None and await outcome(earlier)) or await outcome(self._log.capacity.is_full()):
             self._log.watchdog.server_full()
         return self._log.watchdog.is_backlogged()
 
