@@ -349,14 +349,14 @@ func (f *failing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 }
 func (f *failing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
-		if args := cmd.Args(); len(args) < 2 || args[1] != f.function {
+		if called, _, _, ok := functionCall(cmd.Args()); !ok || called.Name != f.function {
 			return next(ctx, cmd)
 		}
 		if f.before.Add(-1) >= 0 {
 			return errInjected
 		}
 		err := next(ctx, cmd)
-		if f.after.Add(-1) >= 0 {
+		if err == nil && f.after.Add(-1) >= 0 { // Redis refuses the first attempt, which has a call id
 			return errInjected
 		}
 		return err

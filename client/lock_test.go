@@ -15,7 +15,8 @@ import (
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
-var quick = LockOptions{TTL: 2 * time.Second, MinWait: time.Millisecond, MaxWait: 5 * time.Millisecond}
+// quick has short waits, and a TTL that only virtual time reaches.
+var quick = LockOptions{TTL: time.Minute, MinWait: time.Millisecond, MaxWait: 5 * time.Millisecond}
 
 // Every kind of lock excludes, is waited for, and is freed.
 func TestLocksExclude(t *testing.T) {
@@ -90,14 +91,14 @@ func TestReadersShare(t *testing.T) {
 }
 
 func TestWaitEndsWithContext(t *testing.T) {
-	both(t, func(t *testing.T, c *Client) {
+	bothInVirtualTime(t, func(t *testing.T, c *Client) {
 		n := name()
 		l, err := NewMutex(c, n, quick).TryLock(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Release(t.Context())
-		ctx, cancel := context.WithTimeout(t.Context(), testwait.Workload(20*time.Millisecond))
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Virtual(20*time.Millisecond))
 		defer cancel()
 		if _, err := NewMutex(c, n, quick).Lock(ctx); !errors.Is(err, ErrTaken) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
@@ -110,8 +111,7 @@ func TestWaitEndsWithContext(t *testing.T) {
 
 // The holder is told when the lock is taken away, by the end of its context.
 func TestLossEndsContext(t *testing.T) {
-	t.Parallel()
-	both(t, func(t *testing.T, c *Client) {
+	bothInVirtualTime(t, func(t *testing.T, c *Client) {
 		n := name()
 		m := NewMutex(c, n, LockOptions{TTL: quick.TTL})
 		err := m.Do(t.Context(), func(ctx context.Context, l *Lock) error {
@@ -140,8 +140,7 @@ func TestLossEndsContext(t *testing.T) {
 
 // Renewal keeps a lock longer than its TTL, and ends at MaxLife.
 func TestRenewalAndMaxLife(t *testing.T) {
-	t.Parallel()
-	both(t, func(t *testing.T, c *Client) {
+	bothInVirtualTime(t, func(t *testing.T, c *Client) {
 		n := name()
 		l, err := NewMutex(c, n, LockOptions{TTL: quick.TTL, MaxLife: 4 * quick.TTL}).TryLock(t.Context())
 		if err != nil {
@@ -233,13 +232,13 @@ func TestEveryKindRenews(t *testing.T) {
 
 // A waiter of a fair mutex that gives up leaves the queue.
 func TestFairWaiterLeaves(t *testing.T) {
-	both(t, func(t *testing.T, c *Client) {
+	bothInVirtualTime(t, func(t *testing.T, c *Client) {
 		n := name()
 		l, err := NewFairMutex(c, n, quick).Lock(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), testwait.Workload(20*time.Millisecond))
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Virtual(20*time.Millisecond))
 		defer cancel()
 		if _, err := NewFairMutex(c, n, quick).Lock(ctx); !errors.Is(err, ErrTaken) {
 			t.Fatal(err)
@@ -280,9 +279,12 @@ func TestReentrantLostAcquisition(t *testing.T) {
 
 // Regression 5 of the specification: a renewal fails once (sent or unsent), and the next one succeeds.
 func TestRegression05RenewalFailsOnce(t *testing.T) {
-	t.Parallel()
+	inVirtualTime(t, testRenewalFailsOnce)
+}
+
+func testRenewalFailsOnce(t *testing.T, s *virtualServer) {
 	for _, sent := range []bool{true, false} {
-		c, n := dial(t, Options{}), name()
+		c, n := s.dial(t, Options{}).Client, name()
 		hook := &failing{function: "lock_extend"}
 		c.rdb.AddHook(hook)
 		l, err := NewMutex(c, n, LockOptions{TTL: quick.TTL}).TryLock(t.Context())
@@ -297,7 +299,10 @@ func TestRegression05RenewalFailsOnce(t *testing.T) {
 		select {
 		case <-l.Context().Done():
 			t.Fatalf("sent=%v: lost: %v", sent, context.Cause(l.Context()))
-		case <-time.After(testwait.Workload(3 * quick.TTL)):
+		case <-time.After(testwait.Virtual(3 * quick.TTL)):
+		}
+		if hook.before.Load() > 0 || hook.after.Load() > 0 {
+			t.Errorf("sent=%v: no renewal has failed", sent)
 		}
 		if err := l.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -326,7 +331,7 @@ func TestRegression04LostAcquisition(t *testing.T) {
 }
 
 func TestReentrantCounts(t *testing.T) {
-	both(t, func(t *testing.T, c *Client) {
+	bothInVirtualTime(t, func(t *testing.T, c *Client) {
 		ctx, n := t.Context(), name()
 		m, other := NewReentrantMutex(c, n, quick), NewReentrantMutex(c, n, quick)
 		a, err := m.Lock(ctx)
@@ -338,7 +343,7 @@ func TestReentrantCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		taken := func() bool {
-			short, cancel := context.WithTimeout(ctx, testwait.Workload(10*time.Millisecond))
+			short, cancel := context.WithTimeout(ctx, testwait.Virtual(10*time.Millisecond))
 			defer cancel()
 			l, err := other.Lock(short)
 			if err == nil {

@@ -378,6 +378,9 @@ func TestImports(t *testing.T) {
 			if pure(f) {
 				may = append(may, "engine/...")
 			}
+			if path.Dir(f.path) == "client" {
+				may = append(may, "evaldtest")
+			}
 		}
 		for _, spec := range f.tree.Imports {
 			imp, err := strconv.Unquote(spec.Path.Value)
