@@ -42,9 +42,10 @@ test-all: test ## run the quick tests, then the slow ones
 	@$(MAKE) --no-print-directory test-slow
 slow-packages:
 	@$(GO) run ./internal/testutil/testreport $@
-stress: ## repeat the quick tests uncached and shuffled under CPU load: ROUNDS=5 PKG=./server RUN=regexp COUNT=1 LOAD= SEED= TIER=all
+stress: ## repeat the quick tests uncached and shuffled under CPU load: ROUNDS=5 PKG=./server RUN=regexp COUNT=1 LOAD= PAUSE=1s TIER=all
 	@$(GO) run ./internal/testutil/testreport stress $(call option,ROUNDS,rounds) $(call option,COUNT,count) $(call option,LOAD,load) \
-	  $(call option,SEED,seed) $(call option,TIER,tier) $(call option,RUN,run) $(PKG)
+	  $(call option,SEED,seed) $(call option,TIER,tier) $(call option,RUN,run) $(call option,PAUSE,pause) \
+	  $(call option,PAUSED,paused) $(PKG)
 peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Redis 8.8, Valkey 9.1, an S3 server and Helm for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
@@ -65,7 +66,10 @@ RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replic
   ./internal/tool/verify
 # Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
-RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m -skip '^TestSimulate'
+# These repeat one pattern of concurrency over many inputs, so they run only without the race detector.
+SWEEPS = ^TestSimulate ^TestWorkBetweenYieldPoints ^TestOthersAreServedBesideALongCommand ^TestOwnerModel ^TestOneVerdict \
+  ^TestBundledCodeHasNoUserLimits ^TestDamageIsFoundOrHarmless ^TestRecallSurvivesReplacement ^TestProgram/^(includes|baseline|breaking)
+RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m $(if $(RUN),,-skip '$(subst $() ,|,$(SWEEPS))')
 # The packages run one at a time. -p 1 also limits the compiler, so the build comes first.
 race: ## [checks/static] run the tests of what has goroutines under the race detector: PKG=./server RUN=regexp
 	CGO_ENABLED=1 $(GO) build -race $(NOT_INSTRUMENTED) ./internal/app
@@ -94,7 +98,7 @@ bench: export PATH := $(CURDIR)/.peers/redis88/bin:$(PATH)
 bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the previous release; NAME= runs another of make benchmarks
 	$(if $(strip $(not-options)),$(error benchmarks have no option $(strip $(not-options)): see make benchmarks))
 	$(if $(filter-out yes,$(DOCS)),$(error DOCS must be yes or unset))
-	$(if $(filter latency,$(NAME)),cd tests/clients && npm ci --silent --no-audit --no-fund)
+	$(if $(filter latency,$(NAME)),$(MAKE) node-packages)
 	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
 	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
 	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale) \

@@ -19,6 +19,7 @@ import (
 const (
 	modulePrefix = "github.com/evald/evald/"
 	failureDir   = ".failures"
+	longTest     = 5 // seconds from which a test is listed below its package
 	maxSubtests  = 5 // of one test in the summary: a single bug can fail thousands
 )
 
@@ -55,6 +56,7 @@ type failure struct {
 type packageRun struct {
 	output map[string][]string // by unfinished test; the package's own output has the empty name
 	shown  map[string]int      // excerpts by top-level test
+	long   string              // a line for each long test
 	failed failure
 }
 
@@ -68,7 +70,10 @@ func (r *report) read(events io.Reader) error {
 	lines := bufio.NewScanner(events)
 	lines.Buffer(nil, 1<<30)
 	for lines.Scan() {
-		var e struct{ Action, Package, Test, Output, ImportPath, FailedBuild string }
+		var e struct {
+			Action, Package, Test, Output, ImportPath, FailedBuild string
+			Elapsed                                                float64 // seconds
+		}
 		if json.Unmarshal(lines.Bytes(), &e) != nil {
 			fmt.Fprintln(r.progress, lines.Text())
 			continue
@@ -93,6 +98,9 @@ func (r *report) read(events io.Reader) error {
 		case "pass", "fail", "skip":
 			if e.Test != "" {
 				r.endTest(p, e.Test, e.Action)
+				if e.Elapsed >= longTest && strings.Count(e.Test, "/") <= 1 {
+					p.long += fmt.Sprintf("%8.0f s  %s\n", e.Elapsed, e.Test)
+				}
 				continue
 			}
 			p.failed.output += buildOutput[e.FailedBuild]
@@ -144,7 +152,7 @@ func (r *report) endPackage(p *packageRun, result string) {
 	own := strings.Join(p.output[""], "")
 	delete(p.output, "")
 	if result != "fail" {
-		fmt.Fprint(r.progress, own)
+		fmt.Fprint(r.progress, own, p.long)
 		return
 	}
 	for _, test := range slices.Sorted(maps.Keys(p.output)) { // a crash or a timeout has cut these short
@@ -163,7 +171,7 @@ func (r *report) endPackage(p *packageRun, result string) {
 		f.log = "the log was not saved: " + err.Error()
 	}
 	r.failures = append(r.failures, f)
-	fmt.Fprintln(r.progress, f)
+	fmt.Fprint(r.progress, f, "\n", p.long)
 }
 
 func (f failure) String() string {

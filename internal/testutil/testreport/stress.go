@@ -3,22 +3,27 @@ package main
 // make stress: repeats tests uncached and in random order under CPU load, to find those that fail by chance.
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
+	"os/signal"
 	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
 type stressOptions struct {
 	rounds, count, load int
 	seed                int64
-	tier, run           string
+	tier, run, paused   string
+	pause               time.Duration
 	packages            []string
 }
 
@@ -30,6 +35,8 @@ func parseStress(args []string) (o stressOptions, err error) {
 	flags.Int64Var(&o.seed, "seed", 0, "the seed of the first round's order; 0 chooses a new one")
 	flags.StringVar(&o.tier, "tier", "", "quick or all; default: quick, unless packages or tests are named")
 	flags.StringVar(&o.run, "run", "", "run only the tests that match this `regexp`")
+	flags.DurationVar(&o.pause, "pause", 0, "the length of pauses at random moments, such as 700ms")
+	flags.StringVar(&o.paused, "paused", "server", "what a pause stops: one server, or all processes of the tests")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -44,6 +51,14 @@ func parseStress(args []string) (o stressOptions, err error) {
 	}
 	if o.rounds < 1 || o.count < 1 || o.load < 0 || o.tier != "quick" && o.tier != "all" {
 		return o, errors.New("ROUNDS and COUNT must be at least 1, LOAD at least 0, and TIER quick or all")
+	}
+	switch {
+	case o.paused != "server" && o.paused != "all":
+		return o, fmt.Errorf("PAUSED is %q, want server or all", o.paused)
+	case o.pause < 0, o.pause == 0 && o.paused == "all":
+		return o, errors.New("pauses need a positive length, such as PAUSE=700ms")
+	case o.pause > 0 && runtime.GOOS != "linux":
+		return o, errors.New("PAUSE needs Linux")
 	}
 	return o, nil
 }
@@ -68,6 +83,9 @@ func (o stressOptions) selection() ([]string, error) {
 // repeat returns the command that runs a package's tests in the order of the current round.
 func (o stressOptions) repeat(f failure) string {
 	command := fmt.Sprintf("make stress PKG=%s TIER=%s SEED=%d ROUNDS=1 COUNT=%d LOAD=%d", f.pkg, o.tier, o.seed, o.count, o.load)
+	if o.pause > 0 {
+		command += fmt.Sprintf(" PAUSE=%v PAUSED=%s", o.pause, o.paused)
+	}
 	if o.run != "" {
 		command += " RUN='" + strings.ReplaceAll(o.run, "'", `'\''`) + "'"
 	}
@@ -85,22 +103,47 @@ func stress(w io.Writer, args []string) error {
 		return err
 	}
 	defer startLoad(o.load)()
-	r := newReport(io.Discard)
+	r, allPauses := newReport(io.Discard), 0
 	for round := range o.rounds {
 		fmt.Fprintf(w, "round %d of %d, seed %d: ", round+1, o.rounds, o.seed)
 		began, known := time.Now(), len(r.failures)
 		r.repeat = o.repeat
 		flags := []string{"-vet=off", "-timeout=2h", fmt.Sprint("-count=", o.count), fmt.Sprint("-shuffle=", o.seed)}
-		if err := goTest(r, slices.Concat(flags, selection)); err != nil {
+		pauses, err := o.withPauses(func() error { return goTest(r, slices.Concat(flags, selection)) })
+		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "%d packages failed in %v\n", len(r.failures)-known, time.Since(began).Round(time.Second))
+		allPauses += pauses
+		fmt.Fprintf(w, "%d packages failed in %v, with %d pauses\n", len(r.failures)-known, time.Since(began).Round(time.Second), pauses)
 		for _, f := range r.failures[known:] {
 			fmt.Fprintln(w, f)
 		}
 		o.seed++
 	}
-	return r.finish(w, false)
+	if err := r.finish(w, false); err != nil || o.pause == 0 || allPauses > 0 {
+		return err
+	}
+	return errNothingPaused
+}
+
+// withPauses runs a round, and returns the number of its pauses. An interrupt leaves no process stopped.
+func (o stressOptions) withPauses(round func() error) (int, error) {
+	if o.pause == 0 {
+		return 0, round()
+	}
+	interrupted, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer release()
+	ctx, end := context.WithCancel(interrupted)
+	result := make(chan error, 1)
+	go func() {
+		defer end()
+		result <- round()
+	}()
+	pauses := pauseAtRandom(ctx, o.pause, o.paused == "all", o.seed)
+	if interrupted.Err() != nil {
+		return pauses, context.Cause(interrupted)
+	}
+	return pauses, <-result
 }
 
 // startLoad keeps n threads busy. They belong to this process, so they cannot outlive it.

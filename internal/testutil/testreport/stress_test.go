@@ -37,7 +37,7 @@ func TestStressKeepsLogAndSeed(t *testing.T) {
 }
 
 func TestStressRefusesBadOptions(t *testing.T) {
-	for _, args := range []string{"-rounds 0", "-count 0", "-load -1", "-tier fast"} {
+	for _, args := range []string{"-rounds 0", "-count 0", "-load -1", "-tier fast", "-pause -1s", "-paused all", "-pause 1s -paused some"} {
 		if _, err := parseStress(strings.Fields(args)); err == nil {
 			t.Errorf("%s was accepted", args)
 		}
