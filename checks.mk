@@ -30,7 +30,7 @@ dist-clean:
 dist: dist-clean tzdata-check release-tools ## [checks/publish] build archives, Debian packages, image, chart, SBOMs and checksums in ./dist: PLATFORMS=linux/amd64 PGO=off
 	packaging/release.sh
 packages: ## [checks/publish] build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
-	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
+	cd clients/ts && npm ci --loglevel=error --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
 	cd clients/python && $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
 .PHONY: client-sources install-test
 client-sources: ## [checks/generate] regenerate the typed calls in clients/ts and clients/python
@@ -48,13 +48,13 @@ rollout: build .peers/helm ## [checks/release] roll out the Helm chart's pods un
 clients: build ## [checks/peers] run redis-cli, redis-benchmark, go-redis and ioredis against evald
 	tests/clients/run.sh ./evald
 clients-cluster: ## [checks/cluster] go-redis, ioredis and BullMQ against three nodes, whose leader dies every 5 seconds for a minute
-	cd tests/clients && npm ci --silent --no-audit --no-fund
+	cd tests/clients && npm ci --loglevel=error --no-audit --no-fund
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
 diff: ## [checks/peers] generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1: COMMANDS=1000000
 	$(GO) test -count=1 -v -timeout 60m ./tests/diff -args -commands $(or $(COMMANDS),1000000) -seed $(seed)
 .PHONY: replication
 replication: ## [checks/peers] replication, faults and a BullMQ migration against Redis 7.0, Redis 8.8 and Valkey 9.1 (needs make peers)
-	cd tests/clients && npm ci --silent --no-audit --no-fund
+	cd tests/clients && npm ci --loglevel=error --no-audit --no-fund
 	$(GO) test -pgo=off -count=1 -v -timeout 30m ./tests/replication -args -long -seed $(seed)
 acl-diff: ## [checks/peers] 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000 -seed $(seed)
@@ -195,7 +195,7 @@ chaos-shards: ## [checks/cluster] the same for three replicated shards, with con
 clients-connections: ## [checks/cluster] our three clients' scenarios and a failover, over every kind of connection of their drivers
 	$(GO) test -pgo=off -count=1 -timeout 60m -run TestConnections ./tests/generated -args -every-scenario
 clients-shards: ## [checks/cluster] go-redis, ioredis, redis-py and BullMQ through rebalances and drains; our three clients on shards
-	cd tests/clients && npm ci --silent --no-audit --no-fund
+	cd tests/clients && npm ci --loglevel=error --no-audit --no-fund
 	$(GO) test -pgo=off -count=1 -v -run TestShards ./tests/clients \
 	  -args -python $(or $(PYTHON),$(wildcard $(CURDIR)/clients/python/.venv/bin/python),python3)
 	$(GO) test -pgo=off -count=1 -v -run TestClientsOnShards ./tests/generated -args -shards

@@ -14,8 +14,8 @@ case $main in
     program=("$tmp/$name" -redis "127.0.0.1:$port" "$@") ;;
   *.mjs)
     echo "building clients/ts ..."
-    (cd clients/ts && npm ci --silent && npm run --silent generate && npm run --silent build)
-    (cd "examples/$name" && npm install --silent --no-package-lock)
+    (cd clients/ts && npm ci --loglevel=error && npm run --silent generate && npm run --silent build)
+    (cd "examples/$name" && npm install --loglevel=error --no-package-lock)
     program=(node "$main") ;;
   *.py)
     EVALD=$evald "${PYTHON:-python3}" clients/python/hatch_build.py

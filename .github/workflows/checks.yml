@@ -91,9 +91,6 @@ jobs:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends redis-server redis-tools chromium iproute2 prometheus qemu-user \
-            python3-redis python3-pytest python3-build python3-hatchling python3-pip python3-venv \
-            python3-flask python3-fastapi python3-httpx
-          micromamba create -y -q -p "$PWD/clients/python/.venv" -c conda-forge redis-py pytest
-          make peers
+          apt-get install -y -qq --no-install-recommends prometheus qemu-user python3-pip python3-venv
+          .ci/install
       - run: make ${{ matrix.check }}

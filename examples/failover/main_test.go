@@ -11,7 +11,7 @@ import (
 
 // TestCount kills the leader while the program counts: it goes on, and its lock is never lost.
 func TestCount(t *testing.T) {
-	c := proctest.StartCluster(t, proctest.Build(t), 3)
+	c := proctest.StartCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts)
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	lines := 0

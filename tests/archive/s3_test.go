@@ -33,7 +33,7 @@ func startS3(t *testing.T) string {
 		"actions": ["Admin", "Read", "Write", "List"]}]}`, accessKey, secretKey), 0o600)
 	addr, args := "", []string{"server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
 		"-master.volumeSizeLimitMB=256", "-volume.max=30", "-s3", "-s3.config=s3.json", "-s3.iam=false", "-s3.port.iceberg=0",
-		"-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"}
+		"-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock", "-volume.minFreeSpace=1MiB"} // the default is 1% of the disk
 	for _, part := range []string{"master", "volume", "filer", "s3"} {
 		port := proctest.FreePort(t)
 		addr, args = "127.0.0.1:"+port, append(args, "-"+part+".port="+port, "-"+part+".port.grpc="+proctest.FreePort(t))

@@ -31,7 +31,7 @@ func cluster(t *testing.T) {
 
 // clusterThroughput compares three nodes with one, and with a Redis whose replica must have each write: WAIT 1 follows it.
 func clusterThroughput(t *testing.T) {
-	group, durable := proctest.StartCluster(t, measure.Evald(t), 3), measure.Config{Fsync: "always"}
+	group, durable := proctest.StartCluster(t, measure.Evald(t), 3, proctest.DefaultTimeouts), measure.Config{Fsync: "always"}
 	servers := append([]*measure.Server{measure.Connect(t, measure.Find(t, "evald"), group.Addrs[group.Leader(t)])},
 		durable.StartAll(t, "redis88")...)
 	for i, program := range measure.Programs("redis88") {
@@ -100,7 +100,7 @@ func growth(t *testing.T) {
 		name, template, _ := strings.Cut(kind, "|")
 		for _, n := range []int{measure.Scaled(2000), measure.Scaled(20_000)} {
 			section(t, func(t *testing.T) {
-				c := proctest.StartCluster(t, measure.Evald(t), 3)
+				c := proctest.StartCluster(t, measure.Evald(t), 3, proctest.DefaultTimeouts)
 				node := func(i int) *measure.Server { return measure.Connect(t, measure.Program{}, c.Addrs[i]) }
 				i := (c.Leader(t) + 1) % 3
 				leader, follower := node((i+2)%3), node(i)

@@ -67,7 +67,7 @@ func waits(t *testing.T) {
 		scope(t, func(t *testing.T) {
 			s := &subject{table: table}
 			if program == "group" {
-				group := proctest.StartCluster(t, measure.Evald(t), 3)
+				group := proctest.StartCluster(t, measure.Evald(t), 3, proctest.DefaultTimeouts)
 				leader := group.Leader(t)
 				s.Server, s.follower = measure.Connect(t, measure.Program{Name: program}, group.Addrs[leader]), group.Addrs[(leader+1)%3]
 			} else {

@@ -87,11 +87,7 @@ func TestBlackHoledLeader(t *testing.T) {
 
 // findDrivers installs ioredis, and returns a Python that has a current redis-py.
 func findDrivers(t *testing.T) string {
-	if _, err := os.Stat("node_modules/ioredis"); err != nil {
-		if out, err := exec.CommandContext(t.Context(), "npm", "ci", "--silent", "--no-audit", "--no-fund").CombinedOutput(); err != nil {
-			t.Skipf("needs ioredis; npm ci: %v: %s", err, out)
-		}
-	}
+	proctest.InstallNodePackages(t, ".")
 	for _, interpreter := range []string{*python, "../../clients/python/.venv/bin/python", "python3"} {
 		if exec.Command(interpreter, "-c", "import redis; assert redis.VERSION[0] >= 7").Run() == nil {
 			return interpreter

@@ -28,7 +28,7 @@ var passing = regexp.MustCompile(
 
 // TestCluster runs every kind of client against three nodes whose leaders die. What was acknowledged must be there.
 func TestCluster(t *testing.T) {
-	c := proctest.NewCluster(t, proctest.Build(t), 3)
+	c := proctest.NewCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts)
 	start := func(i int) { c.Start(t, i, "--set", "sentinel-port=-1") }
 	for i := range c.Addrs {
 		start(i)

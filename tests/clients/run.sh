@@ -61,11 +61,11 @@ go test -count=1 . -args -addr "127.0.0.1:$port"
 [ -z "$redis_port" ] || go test -count=1 . -args -addr "127.0.0.1:$redis_port"
 
 echo "== ioredis"
-npm ci --silent --no-audit --no-fund
+npm ci --loglevel=error --no-audit --no-fund
 node session.mjs "127.0.0.1:$port"
 [ -z "$redis_port" ] || node session.mjs "127.0.0.1:$redis_port"
 echo "== Redis OM"
-npm ci --prefix ../../examples/om --silent --no-audit --no-fund
+npm ci --prefix ../../examples/om --loglevel=error --no-audit --no-fund
 REDIS_URL=redis://127.0.0.1:$port node ../../examples/om/main.mjs
 echo "== go-redis, redis-cli, ioredis and node-redis by TLS, with certificates for passwords"
 go test -count=1 -run 'TestTLS$' . -args -node

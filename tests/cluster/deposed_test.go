@@ -20,10 +20,10 @@ func info(c *proctest.Cluster, i int) reply.Info {
 }
 
 // A leader loses its quorum with a write in flight. It keeps its keyspace and its idle clients, unless that write was a flush.
+// server/internal/simulation covers small writes.
 func TestDeposedLeader(t *testing.T) {
 	const script = `for i = ARGV[1], ARGV[1] + 9999 do redis.call('SET', 'key:' .. i, i) end redis.call('HSET', 'h', ARGV[1], 1)`
 	for i, round := range []struct{ counter, command string }{
-		{"keyspace_repairs", "SET key:1 lost"},
 		{"keyspace_repairs", "SET large " + strings.Repeat("x", 20<<20)}, // several entries
 		{"keyspace_repairs", "EVAL for\ni=1,200000\ndo\nredis.call('SET','{x}'..i,1)end 0"},
 		{"keyspace_reloads", "FLUSHDB"},

@@ -17,7 +17,7 @@ const clients = 50
 // TestFailovers kills the leader again and again, and measures how long it takes until another node acknowledges a write.
 func TestFailovers(t *testing.T) {
 	measure.Only(t, "cluster")
-	c := proctest.StartCluster(t, proctest.Build(t), 3)
+	c := proctest.StartCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts)
 	var took measure.Sample
 	for range measure.Rounds(50) {
 		leader := c.Leader(t)

@@ -95,7 +95,7 @@ func TestSystemdStates(t *testing.T) {
 // The leader's disk fills up. It transfers leadership, falls behind as a follower, and recovers.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	c := proctest.NewCluster(t, proctest.Build(t), 3)
+	c := proctest.NewCluster(t, proctest.Build(t), 3, "--set", "replica-max-lag=1000")
 	proctest.SmallDisk(t, c.Dir(0))
 	for i := range c.Addrs {
 		c.Start(t, i)

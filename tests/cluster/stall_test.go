@@ -20,7 +20,7 @@ import (
 // without an acknowledged write.
 func TestStalledDisk(t *testing.T) {
 	measure.Only(t, "cluster")
-	c := proctest.NewCluster(t, proctest.Build(t), 3)
+	c := proctest.NewCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts)
 	dir := c.Dir(0)
 	mount := fmt.Sprintf("truncate -s 600M %[1]s && mkfs.ext4 -q %[1]s && mkdir -p %[2]s && mount -o loop %[1]s %[2]s && rmdir %[2]s/lost+found",
 		filepath.Join(t.TempDir(), "disk"), dir)

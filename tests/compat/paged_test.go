@@ -27,7 +27,7 @@ func TestRollingUpgradeToPages(t *testing.T) {
 		old = buildCommit(t, "9d09ff5").bin
 	}
 	check(t, os.Symlink(old, installed))
-	cluster := proctest.StartCluster(t, installed, 3, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
+	cluster := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
 	restart := func(i int, bin string, wipe bool) {
 		cluster.Nodes[i].Kill()
 		if wipe {

@@ -32,7 +32,7 @@ func TestRollingUpgrade(t *testing.T) {
 func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	installed := filepath.Join(t.TempDir(), "evald")
 	check(t, os.Symlink(old, installed))
-	cluster := proctest.StartCluster(t, installed, 3, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
+	cluster := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
 

@@ -54,7 +54,7 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 	}
 	old, current, installed := release030(t), proctest.Build(t), filepath.Join(t.TempDir(), "evald")
 	check(t, os.Symlink(old, installed))
-	cluster := proctest.StartCluster(t, installed, 3)
+	cluster := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts)
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
 	upgrade := func(i int) *proctest.Conn {

@@ -69,7 +69,7 @@ func TestConnections(t *testing.T) {
 // startCurrent is startRunner with redis-py 5 or later. That interpreter may lack the web frameworks.
 func startCurrent(t *testing.T, name, addr string) runner {
 	if name == "go" || name == "ts" {
-		return startRunner(t, t, name, addr)
+		return startRunner(t, name, addr)
 	}
 	python := pythons(t, "redis._parsers.resp3")[0]
 	run := processRunner(t, python, "-B", "runner/main.py", buildPython(t, python), addr, name)
@@ -83,7 +83,7 @@ func startCurrent(t *testing.T, name, addr string) runner {
 }
 
 func failOver(t *testing.T, bin, name, kind string) {
-	c := proctest.StartCluster(t, bin, 3, "--set", "enable-debug-command=yes", "--set", "sentinel-port=-1")
+	c := proctest.StartCluster(t, bin, 3, proctest.DefaultTimeouts, "--set", "enable-debug-command=yes", "--set", "sentinel-port=-1")
 	c.AwaitWhole(t)
 	leader := c.Leader(t)
 	follower := c.Addrs[(leader+1)%3]

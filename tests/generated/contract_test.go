@@ -2,19 +2,15 @@
 package generated
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -215,55 +211,6 @@ func value(p scripts.Param, v any) any {
 		}
 	}
 	return text
-}
-
-// buildTS builds clients/ts with its generated part, and returns its folder. The packages come from a registry.
-func buildTS(t *testing.T) string {
-	t.Helper()
-	dir, err := filepath.Abs("../../clients/ts")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tool := range []string{"node", "npm"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("the client for TypeScript needs ", err)
-		}
-	}
-	if _, err := os.Stat(filepath.Join(dir, "node_modules/typescript")); err != nil {
-		if err := installTS(); err != nil {
-			t.Skip("the client for TypeScript needs packages; ", err)
-		}
-	}
-	if !builtTS(dir) {
-		command(t, dir, nil, "npm", "run", "--silent", "build")
-	}
-	return dir
-}
-
-// installTS gets the packages that clients/ts needs. Without a network npm tries for minutes: the tests wait for that once.
-var installTS = sync.OnceValue(func() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "npm", "ci", "--silent", "--no-audit", "--no-fund")
-	cmd.Dir = "../../clients/ts"
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("npm ci: %w: %s", err, out)
-	}
-	return nil
-})
-
-// builtTS reports whether clients/ts was built after the last change of its sources.
-func builtTS(dir string) bool {
-	built, err := os.Stat(filepath.Join(dir, "dist/cjs/package.json")) // the last file of a build
-	if err != nil {
-		return false
-	}
-	sources, _ := filepath.Glob(filepath.Join(dir, "src/*"))
-	configs, _ := filepath.Glob(filepath.Join(dir, "*.json"))
-	return !slices.ContainsFunc(append(sources, configs...), func(file string) bool {
-		info, err := os.Stat(file)
-		return err != nil || info.ModTime().After(built.ModTime())
-	})
 }
 
 // TestPackage runs the tests of clients/ts against evald and redis-server.

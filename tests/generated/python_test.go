@@ -6,42 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 )
-
-// pythons returns the interpreters that have the modules: of clients/python/.venv, of PATH, and of the system, whose packages
-// may be others. If there is none the test is skipped.
-func pythons(t *testing.T, modules string) (list []string) {
-	t.Helper()
-	var why string
-	for _, name := range []string{"../../clients/python/.venv/bin/python", "python3", "/usr/bin/python3"} {
-		out, err := exec.Command(name, "-c", "import sys, "+modules+"; print(sys.executable)").CombinedOutput()
-		if path := strings.TrimSpace(string(out)); err != nil {
-			why += name + ": " + err.Error() + " " + string(out)
-		} else if !slices.Contains(list, path) {
-			list = append(list, path)
-		}
-	}
-	if len(list) == 0 {
-		t.Skipf("the client for Python needs an interpreter with %s\n%s", modules, why)
-	}
-	return list
-}
-
-// buildPython writes the modules of clients/python that are made from others, and returns its folder.
-func buildPython(t *testing.T, python string) string {
-	t.Helper()
-	dir, err := filepath.Abs("../../clients/python")
-	if err != nil {
-		t.Fatal(err)
-	}
-	command(t, dir, nil, python, "-c", "import hatch_build; hatch_build.write_synchronous()")
-	return dir
-}
 
 // command runs a program in a folder, with more variables. It returns what the program printed.
 func command(t *testing.T, dir string, env []string, program string, args ...string) string {

@@ -33,7 +33,7 @@ func TestBesideRelease(t *testing.T) {
 			if result := old(t, request{Op: "connect.load", Self: "old", Args: []byte("{}")}); string(result) != "null\n" {
 				t.Fatalf("%s", result)
 			}
-			playFiles(t, rdb, "scenarios/unnamed.txt", old, startRunner(t, t, name, addr))
+			playFiles(t, rdb, "scenarios/unnamed.txt", old, startRunner(t, name, addr))
 		})
 	}
 }

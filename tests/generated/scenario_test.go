@@ -6,7 +6,7 @@ package generated
 //	== title (one process)            the same, but it is not played with the clients mixed
 //	app = connect {"prefix": "shop"}  makes a client
 //	app = connect {"address": "$down"} makes one for a port that refuses connections; "$silent" accepts and never replies
-//	app = connect {"address": "$slow"} reaches the server through a proxy that passes 500 calls a second
+//	app = connect {"address": "$slow"} reaches the server through a proxy that passes 125 calls a second
 //	app = connect {"address": "$hangup"} makes one for a proxy without a server, which closes every connection
 //	app = connect {"pool": 10}        limits the driver to so many requests at once; "driverTimeout" sets its own timeout in ms
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
@@ -58,40 +58,51 @@ type request struct {
 // A runner answers a request with JSON.
 type runner func(t *testing.T, r request) []byte
 
+var runnerNames = []string{"go", "ts", "python", "asyncio"}
+
 func TestScenarios(t *testing.T) {
+	t.Parallel()
+	teams := map[string][]string{"mixed": runnerNames}
+	for _, name := range runnerNames {
+		teams[name] = []string{name}
+	}
+	for team, names := range teams {
+		t.Run(team, func(t *testing.T) {
+			t.Parallel()
+			playWith(t, "scenarios/*.txt", names...)
+		})
+	}
+}
+
+// TestDefaultTimeout runs alone: the load of other tests can keep the server silent for that long.
+func TestDefaultTimeout(t *testing.T) {
+	for _, name := range runnerNames {
+		t.Run(name, func(t *testing.T) { playWith(t, "scenarios/alone/*.txt", name) })
+	}
+}
+
+// playWith plays files on a new server, with new runners.
+func playWith(t *testing.T, pattern string, names ...string) {
 	addr := proctest.Start(t, proctest.Build(t), "--set", "enable-debug-command=yes")
 	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
 	defer rdb.Close()
-	names := []string{"go", "ts", "python", "asyncio"}
-	runners := map[string]runner{}
+	var runners []runner
 	for _, name := range names {
-		t.Run(name, func(sub *testing.T) {
-			runners[name] = startRunner(t, sub, name, addr)
-			playFiles(sub, rdb, "scenarios/*.txt", runners[name])
-		})
+		runners = append(runners, startRunner(t, name, addr))
 	}
-	t.Run("mixed", func(sub *testing.T) {
-		var all []runner
-		for _, name := range names {
-			if runners[name] == nil {
-				runners[name] = startRunner(t, sub, name, addr)
-			}
-			all = append(all, runners[name])
-		}
-		playFiles(sub, rdb, "scenarios/*.txt", all...)
-	})
+	playFiles(t, rdb, pattern, runners...)
 }
 
-// startRunner returns a runner that lives as long as owner. t is skipped if the language is missing.
-func startRunner(owner, t *testing.T, name, addr string) runner {
+// startRunner returns a runner that lives as long as t, which is skipped if the language is missing.
+func startRunner(t *testing.T, name, addr string) runner {
 	switch name {
 	case "go":
-		return goRunner(owner, addr)
+		return goRunner(t, addr)
 	case "ts":
-		return processRunner(owner, "node", "runner/main.mjs", buildTS(t), addr)
+		return processRunner(t, "node", "runner/main.mjs", buildTS(t), addr)
 	}
 	python := pythons(t, "redis, flask, fastapi, httpx")[0]
-	return processRunner(owner, python, "-B", "runner/main.py", buildPython(t, python), addr, name)
+	return processRunner(t, python, "-B", "runner/main.py", buildPython(t, python), addr, name)
 }
 
 // processRunner starts a program that reads requests and writes results, one per line.
@@ -172,14 +183,14 @@ func hangupServer(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// slowServer returns the address of a proxy that passes one FCALL every 2 ms, of all its connections together.
+// slowServer returns the address of a proxy that passes one FCALL every 8 ms, of all its connections together.
 func slowServer(t *testing.T, addr string) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	turns, ctx := time.Tick(testwait.Workload(2*time.Millisecond)), t.Context()
+	turns, ctx := time.Tick(testwait.Workload(8*time.Millisecond)), t.Context()
 	forward := func(to, from net.Conn) {
 		defer to.Close()
 		for lines := bufio.NewReader(from); ctx.Err() == nil; {
@@ -284,11 +295,28 @@ func (p *play) call(r request) (results [][]byte) {
 	if len(r.Args) == 0 {
 		r.Args = json.RawMessage("{}")
 	}
-	p.decode(string(r.Args))
+	if options, _ := p.decode(string(r.Args)).(map[string]any); r.Op == "connect.middleware" {
+		r.Args = withTimeout(options)
+	}
 	for _, run := range runners {
 		results = append(results, run(p.t, r))
 	}
 	return results
+}
+
+// middlewareTimeout, in ms, outlasts a stall of the server on a busy machine. The backlogs of burst.txt outlast it in turn.
+const middlewareTimeout = 2000
+
+// withTimeout returns a middleware's options. Without a timeout they get middlewareTimeout, and -1 stands for the client's default.
+func withTimeout(options map[string]any) json.RawMessage {
+	switch options["timeout"] {
+	case nil:
+		options["timeout"] = middlewareTimeout
+	case -1.0:
+		delete(options, "timeout")
+	}
+	text, _ := json.Marshal(options)
+	return text
 }
 
 // stopWorker keeps a worker away from the next scenario. It waits for running jobs, but not long for a server that is down.

@@ -11,11 +11,9 @@ import (
 	"github.com/evald/evald/scripts"
 )
 
-// Every package upgrades an older library before its first call, and never replaces a newer one.
+// Every package upgrades an older library before its first call, and never replaces a newer one. Each case has its own server, because a
+// client releases a failed lock in the background, and may load the library for that.
 func TestLibraryVersions(t *testing.T) {
-	addr := redistest.Start(t)
-	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
-	defer rdb.Close()
 	var major, minor int
 	fmt.Sscanf(scripts.Version, "%d.%d", &major, &minor)
 	older, newer := "0.0.9", fmt.Sprintf("%d.%d.0", major, minor+100) // as text, newer sorts first
@@ -30,7 +28,7 @@ func TestLibraryVersions(t *testing.T) {
 	const outdated = "redis.register_function('lock_acquire', function() return redis.error_reply('OLD') end)"
 	for _, name := range []string{"go", "ts", "python", "asyncio"} {
 		t.Run(name, func(t *testing.T) {
-			run := startRunner(t, t, name, addr)
+			run := startRunner(t, name, redistest.Start(t))
 			for title, c := range map[string]struct{ source, rule, steps, want string }{
 				"a call upgrades":              {only(older, outdated), "", "m.cycle => 1", scripts.Version},
 				"load upgrades":                {complete(older), "", "app.load", scripts.Version},
@@ -44,13 +42,15 @@ func TestLibraryVersions(t *testing.T) {
 				"versions are compared once": {complete(scripts.Version), "",
 					"m.cycle\nredis CONFIG RESETSTAT\nm.cycle\nm.cycle", scripts.Version},
 			} {
+				addr := redistest.Start(t)
 				t.Run(title, func(t *testing.T) {
-					p := &play{t: t, rdb: rdb, runners: []runner{run}, kinds: map[string]string{}, results: map[string]any{}}
-					p.must("FLUSHALL")
+					rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
+					defer rdb.Close()
+					p := &play{t: t, rdb: rdb, runners: []runner{run}, kinds: map[string]string{}, results: map[string]any{"server": addr}}
 					p.must("FUNCTION", "LOAD", "REPLACE", c.source)
 					p.must(anys(strings.Fields("ACL SETUSER default " + c.rule))...)
-					defer p.must("ACL", "SETUSER", "default", "+@all")
-					for step := range strings.SplitSeq("app = connect\nm = app.mutex {\"name\": \"m\"}\n"+c.steps, "\n") {
+					p.step(`app = connect {"address": "$server"}`)
+					for step := range strings.SplitSeq("m = app.mutex {\"name\": \"m\"}\n"+c.steps, "\n") {
 						p.step(step)
 					}
 					if strings.Contains(c.steps, "RESETSTAT") && strings.Contains(rdb.Info(t.Context(), "commandstats").Val(), "fcall_ro") {

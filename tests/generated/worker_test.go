@@ -17,7 +17,7 @@ func TestWorkerFaults(t *testing.T) {
 	addr := proctest.Start(t, bin, "--set", "enable-debug-command=yes")
 	var runners []runner
 	for _, name := range names {
-		runners = append(runners, startRunner(t, t, name, addr))
+		runners = append(runners, startRunner(t, name, addr))
 	}
 	// each returns a function that plays steps with every client, each on a queue of its own, whose name replaces NAME.
 	each := func(t *testing.T, addr string) func(steps ...string) {
@@ -43,7 +43,7 @@ func TestWorkerFaults(t *testing.T) {
 		// The end of this subtest kills the processes and closes the connections of the Go worker.
 		t.Run("victims", func(t *testing.T) {
 			for i, name := range names {
-				victim := startRunner(t, t, names[(i+1)%len(names)], addr) // not the language of the producer and the survivor
+				victim := startRunner(t, names[(i+1)%len(names)], addr) // not the language of the producer and the survivor
 				victim(t, request{Op: "connect", As: "app", Args: json.RawMessage("{}")})
 				victim(t, request{Op: "connect.worker", Self: "app", As: "w", Args: json.RawMessage(`{"name": "` + name + `", "lease": 1500}`)})
 			}
@@ -69,7 +69,7 @@ func TestWorkerFaults(t *testing.T) {
 	})
 
 	t.Run("Raft failover", func(t *testing.T) {
-		c := proctest.StartCluster(t, bin, 3)
+		c := proctest.StartCluster(t, bin, 3, proctest.DefaultTimeouts)
 		leader := c.Leader(t)
 		follower := c.Addrs[(leader+1)%3]
 		all := each(t, follower)

@@ -70,9 +70,10 @@ func TestEveryRowHasADrill(t *testing.T) {
 // TestDrills recovers with `evald cluster recover`, and TestDrillsWithRestore with `evald restore`.
 func TestDrills(t *testing.T) { runDrills(t, false) }
 
-// The drills that are left out do not use `evald cluster recover`.
+// The drills that are left out do not use `evald cluster recover`, or differ only in the plan, which both commands share and
+// TestSimulateLoss checks.
 func TestDrillsWithRestore(t *testing.T) {
-	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed")
+	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "target-lagged")
 }
 
 func runDrills(t *testing.T, withRestore bool, except ...string) {

@@ -124,7 +124,7 @@ func TestDefaults(t *testing.T) {
 }
 
 func inCluster(t *testing.T, bin string, run func(target) (script, want string)) {
-	cluster := proctest.StartCluster(t, bin, 3)
+	cluster := proctest.StartCluster(t, bin, 3, proctest.DefaultTimeouts)
 	leader := cluster.Leader(t)
 	c := dial(t, cluster.Addrs[leader])
 	term := func() string {

@@ -22,7 +22,7 @@ func TestMeasureShards(t *testing.T) {
 	measure.Only(t, "shards")
 	t.Run("move", measureMove)
 	t.Run("freeze", func(t *testing.T) { measureFreeze(startMovePair(t, measure.Evald(t), 1)) })
-	t.Run("freeze with Raft", func(t *testing.T) { measureFreeze(startMovePair(t, measure.Evald(t), 3)) })
+	t.Run("freeze with Raft", func(t *testing.T) { measureFreeze(startMovePair(t, measure.Evald(t), 3, proctest.DefaultTimeouts)) })
 	t.Run("throughput", measureThroughput)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,13 +21,27 @@ type Cluster struct {
 	dir   string
 	bin   string
 	args  []string
+	env   []string
+}
+
+// DefaultTimeouts, among the arguments of a new cluster, leaves the election timeout and replica-max-lag at evald's defaults. It is for
+// benchmarks, and for tests of these timeouts or of how clients get through a failover. Such a test must expect an election at any time.
+const DefaultTimeouts = "(default timeouts)"
+
+// longTimeouts let all other clusters keep their leader and serve reads while a busy machine stalls a node. As environment variables they
+// yield to a test's own flags, and releases without these parameters ignore them.
+func longTimeouts() []string {
+	return []string{"EVALD_CLUSTER_ELECTION_TIMEOUT=3000", "EVALD_REPLICA_MAX_LAG=3000"}
 }
 
 // NewCluster chooses the addresses of a cluster, and starts no node. args are further arguments of every `evald serve`. The
 // processes that run when the test ends are killed.
 func NewCluster(tb testing.TB, bin string, size int, args ...string) *Cluster {
 	tb.Helper()
-	c := &Cluster{Nodes: make([]*Process, size), dir: tb.TempDir(), bin: bin, args: args}
+	c := &Cluster{Nodes: make([]*Process, size), dir: tb.TempDir(), bin: bin, args: args, env: longTimeouts()}
+	if i := slices.Index(args, DefaultTimeouts); i >= 0 {
+		c.args, c.env = slices.Concat(args[:i], args[i+1:]), nil
+	}
 	for range size {
 		c.Addrs = append(c.Addrs, loopback(FreeNodePorts(tb, 2))) // the second is for tls-port
 	}
@@ -62,7 +77,7 @@ func (c *Cluster) Dir(i int) string { return filepath.Join(c.dir, strconv.Itoa(i
 func (c *Cluster) Start(tb testing.TB, i int, args ...string) {
 	tb.Helper()
 	all := []string{"--cluster", strings.Join(c.Addrs, ","), "--dir", c.Dir(i), "--set", "sentinel-port=0"}
-	p, err := RunAt(c.bin, c.Addrs[i], append(append(all, c.args...), args...)...)
+	p, err := runWith(c.env, c.bin, c.Addrs[i], slices.Concat(all, c.args, args))
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A Node is a single server that belongs to a test. It keeps its address and directory through restarts.
@@ -28,7 +30,7 @@ func StartNode(tb testing.TB, bin string, args ...string) *Node {
 // StartNodeAt is StartNode with an address of the caller's choice.
 func StartNodeAt(tb testing.TB, bin, addr string, args ...string) *Node {
 	tb.Helper()
-	n := &Node{StartTimeout: 20 * time.Second, tb: tb, bin: bin, args: slices.Clone(args)}
+	n := &Node{StartTimeout: testwait.Timeout, tb: tb, bin: bin, args: slices.Clone(args)}
 	if i := slices.Index(args, "--dir"); i >= 0 {
 		n.Dir = args[i+1]
 	} else {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -50,9 +51,13 @@ func Run(bin string, args ...string) (*Process, error) {
 }
 
 // RunAt is Run with an address of the caller's choice.
-func RunAt(bin, addr string, args ...string) (*Process, error) {
+func RunAt(bin, addr string, args ...string) (*Process, error) { return runWith(nil, bin, addr, args) }
+
+// runWith is RunAt with defaults for environment variables.
+func runWith(defaults []string, bin, addr string, args []string) (*Process, error) {
 	p := &Process{Addr: addr, Done: make(chan struct{})}
 	p.cmd = Command(bin, append([]string{"serve", "--addr", p.Addr}, args...)...)
+	p.cmd.Env = slices.Concat(defaults, os.Environ())
 	p.cmd.Stdout, p.cmd.Stderr = &p.log, &p.log
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
