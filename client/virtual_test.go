@@ -106,7 +106,7 @@ func (s *virtualServer) dial(t *testing.T, o Options) *virtualClient {
 	return c
 }
 
-// relay passes one request at a time. Time stands still while it waits for the server, so it cannot wait for published messages:
+// relay passes one request at a time. The clock is frozen while it waits for the server, so it cannot wait for published messages:
 // it drops subscriptions, and waiters poll.
 func (s *virtualServer) relay(c *virtualClient, downstream net.Conn, upstream *recordedConn) {
 	client, server := respclient.New(downstream), respclient.New(upstream)

@@ -49,7 +49,8 @@ func TestGoSettingsAreDocumented(t *testing.T) {
 
 // TestDocumentedFailover uses the client settings of docs/start/connect.md against a leader that stays down.
 func TestDocumentedFailover(t *testing.T) {
-	c := proctest.StartCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts, "--set", "sentinel-port=-1", "--set", "sentinel-master-names=prod")
+	c := proctest.StartCluster(t, proctest.Build(t), 3, proctest.DefaultTimeouts,
+		"--set", "sentinel-port=-1", "--set", "sentinel-master-names=prod")
 	clients := documentedClients(c.Addrs, c.Addrs, c.Addrs[0])
 	for _, client := range clients {
 		defer client.Close()

@@ -104,7 +104,7 @@ func (p *tab) text() string {
 	return v
 }
 
-// sees waits until the page shows a text. A scan takes hundreds of requests, so the wait goes on while its status changes.
+// sees waits until the page shows a text. A scan takes hundreds of requests, so the wait continues while its status changes.
 func (p *tab) sees(texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// testOvertakenSearch types on while the first request of a search is under way. Two scans that shared a cursor would use up the budget
+// testOvertakenSearch types more while the first request of a search is pending. Two scans that shared a cursor would use up the budget
 // twice as fast, and stop at "Scan more".
 func testOvertakenSearch(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "MSET ab 1 c 2")

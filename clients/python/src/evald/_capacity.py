@@ -80,7 +80,7 @@ class Capacity:
                     idle.sort(key=_is_open)
 
     def running(self) -> Future[bool] | None:
-        """The inquiry that is under way. After a fork there is none."""
+        """The inquiry in progress. After a fork there is none."""
         current = self._current
         return current[1] if current and current[0].is_alive() and not current[1].done() else None
 
