@@ -68,6 +68,7 @@ RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replic
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
 # These repeat one pattern of concurrency over many inputs, so they run only without the race detector.
 SWEEPS = ^TestSimulate ^TestWorkBetweenYieldPoints ^TestOthersAreServedBesideALongCommand ^TestOwnerModel ^TestOneVerdict \
+  ^TestFollowCommands ^TestLiveModelOnShards ^TestSpaceFollowsLiveData \
   ^TestBundledCodeHasNoUserLimits ^TestDamageIsFoundOrHarmless ^TestRecallSurvivesReplacement ^TestProgram/^(includes|baseline|breaking)
 RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m $(if $(RUN),,-skip '$(subst $() ,|,$(SWEEPS))')
 # The packages run one at a time. -p 1 also limits the compiler, so the build comes first.

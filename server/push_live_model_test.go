@@ -425,7 +425,7 @@ func TestLiveModel(t *testing.T) {
 func TestLiveModelOnShards(t *testing.T) {
 	bin := proctest.Build(t)
 	forLiveSeeds(t, func(t *testing.T, seed int) {
-		shards := proctest.StartShards(t, bin, 2, 3)
+		shards := proctest.StartShards(t, bin, 2, 3, proctest.DefaultTimeouts)
 		var addrs []string
 		for i := range 6 {
 			addrs = append(addrs, shards.Addr(i%2, i/2))

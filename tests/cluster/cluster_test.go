@@ -22,6 +22,7 @@ var (
 
 // TestNodesComeAndGo kills the leader, brings it back, and empties the directory of another node.
 func TestNodesComeAndGo(t *testing.T) {
+	t.Parallel()
 	c := proctest.StartCluster(t, proctest.Build(t), 3)
 	set := func(key string) {
 		t.Helper()
@@ -107,6 +108,7 @@ func TestKilledWhileCopying(t *testing.T) {
 
 // TestRestore begins a new cluster with the backup of another one. Another of its nodes has served alone before, and is empty.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	bin := proctest.Build(t)
 	old := proctest.StartCluster(t, bin, 3)
 	backup := filepath.Join(t.TempDir(), "backup")

@@ -18,6 +18,7 @@ func newReader(t testing.TB, addr string) *proctest.Conn {
 // TestFollowerServesClients: a client that reads from a follower finds there what others have loaded at the leader, and
 // hears of what they write.
 func TestFollowerServesClients(t *testing.T) {
+	t.Parallel()
 	c := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "notify-keyspace-events=KA")
 	follower := c.Addrs[(c.Leader(t)+1)%3]
 	leader := c.DialLeader(t)

@@ -70,6 +70,7 @@ func startRedisAs(t *testing.T, mode string) [2]string {
 }
 
 func TestModesResembleRedis(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{"standalone", "sentinel", "cluster"} {
 		t.Run(mode, func(t *testing.T) {
 			redis, bin := startRedisAs(t, mode), proctest.Build(t)

@@ -12,6 +12,7 @@ import (
 
 // TestRecoverFromOneSurvivor follows the runbook in docs/operate/recovery.md after kill -9 of every node.
 func TestRecoverFromOneSurvivor(t *testing.T) {
+	t.Parallel()
 	bin := proctest.Build(t)
 	c := proctest.StartCluster(t, bin, 3, "--set", "databases=20")
 	do := func(want string, args ...string) {

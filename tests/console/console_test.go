@@ -42,6 +42,7 @@ func (s *site) do(t *testing.T, commands ...string) {
 }
 
 func TestConsole(t *testing.T) {
+	t.Parallel()
 	browser, bin := newBrowser(t), proctest.Build(t)
 	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin, "--in-memory")) }) // the host's disk may be a finding
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })

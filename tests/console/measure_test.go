@@ -16,6 +16,7 @@ var keys = flag.Int("keys", 100_000, "keys of TestManyKeys")
 
 // TestManyKeys looks at a server with many keys, and tells how long its commands held the loop.
 func TestManyKeys(t *testing.T) {
+	t.Parallel()
 	browser, s := newBrowser(t), newSite(t, proctest.Build(t), "--in-memory", "--set", "enable-debug-command=yes")
 	s.do(t, fmt.Sprintf("DEBUG POPULATE %d user 32", *keys), "SET needle:1 found", "CONFIG SET slowlog-log-slower-than 1000", "SLOWLOG RESET")
 	client := proctest.DialClient(t, s.Addr)

@@ -47,6 +47,7 @@ const faint = `(() => {
 
 // TestReadable looks at every view by day and by night, on a screen and on a phone.
 func TestReadable(t *testing.T) {
+	t.Parallel()
 	browser := newBrowser(t)
 	s := newSite(t, proctest.Build(t))
 	openShop(t, s)

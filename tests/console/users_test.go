@@ -10,6 +10,7 @@ import (
 )
 
 func TestChangeOfUser(t *testing.T) {
+	t.Parallel()
 	browser, s := newBrowser(t), newSite(t, proctest.Build(t))
 	s.do(t, "ACL SETUSER root on >secret ~* +@all", "ACL SETUSER guest on >secret +ping", "ACL SETUSER default >strong")
 	p := newTab(t, browser)

@@ -10,6 +10,7 @@ import (
 
 // The server accepts the keys that each client builds from the caller's name.
 func TestCallerTemplate(t *testing.T) {
+	t.Parallel()
 	const library = `#!lua name=shop
 -- @name item
 -- @key item=item:{<tenant>}:<name> (string)

@@ -99,6 +99,7 @@ func randomClients(t *testing.T, language, extension string) (paths []string) {
 
 // RAN is defined nowhere, so text that has become code does not compile.
 func TestRandomHeadersCompile(t *testing.T) {
+	t.Parallel()
 	t.Run("go", func(t *testing.T) {
 		files := token.NewFileSet() // the type checker alone: go build takes a second for each client
 		config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {

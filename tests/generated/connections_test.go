@@ -27,6 +27,7 @@ type connection struct {
 }
 
 func TestConnections(t *testing.T) {
+	t.Parallel()
 	python := []string{"plain", "resp3", "single", "pool", "cluster", "sentinel"}
 	kinds := map[string][]string{
 		"go": {"plain", "resp2", "ring", "cluster", "sentinel", "sentinel-cluster"},

@@ -10,6 +10,7 @@ import (
 
 // Each program prints what its client makes of the same replies.
 func TestDeclaredErrorsAndUndeclaredValues(t *testing.T) {
+	t.Parallel()
 	functions, _, err := scripts.Describe(`-- @name fail
 -- @arg text (string)
 -- @reply n (count)

@@ -36,6 +36,7 @@ redis.register_function('total', echo)
 
 // Each program prints the keys and arguments that reach the server, which must be those of BuildKeys.
 func TestKeyTemplates(t *testing.T) {
+	t.Parallel()
 	functions, _, err := scripts.Describe(keysLibrary)
 	server := evaldtest.Start(t)
 	if err == nil {

@@ -200,6 +200,7 @@ func (f *freezer) listen(t *testing.T, target string) string {
 }
 
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	bin, programs := proctest.Build(t), watchPrograms(t)
 	t.Run("one server", func(t *testing.T) {
 		addr, dir, proxy := "127.0.0.1:"+proctest.FreePort(t), t.TempDir(), new(freezer)

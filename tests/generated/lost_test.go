@@ -139,6 +139,7 @@ func goCaller(options client.Options) caller {
 }
 
 func TestLostReply(t *testing.T) {
+	t.Parallel()
 	buildTS(t)
 	interpreters, program := pythons(t, "redis"), t.TempDir()+"/contract"
 	buildPython(t, interpreters[0])

@@ -165,6 +165,7 @@ func valuesProgram(t *testing.T, language, file string) (path string, check func
 }
 
 func TestAwkwardValues(t *testing.T) {
+	t.Parallel()
 	t.Run("go", func(t *testing.T) {
 		program, check := valuesProgram(t, "go", "main.go")
 		check("go", command(t, ".", nil, "go", "run", program))
