@@ -4,19 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
-	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/redact"
 	"github.com/evald/evald/server/internal/stats"
 )
@@ -32,6 +29,7 @@ type configCommands struct {
 	env        *command.Env
 	acl        *accounts
 	configFile string
+	sources    *config.Sources
 	indexes    *search.Catalog
 	live       *liveQueries
 	member     *member
@@ -233,53 +231,4 @@ func (cc *configCommands) resetStat(x *command.Ctx) error {
 	*cc.ks.Stats() = engine.Stats{Dirty: cc.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil
-}
-
-// rewrite writes the present values into the configuration file. Without such a file the store keeps
-// what CONFIG SET has changed.
-func (cc *configCommands) rewrite(x *command.Ctx) error {
-	if cc.configFile == "" && *cc.store != nil {
-		cc.params.storeAll()
-		x.Reply.Status("OK")
-		return nil
-	}
-	if cc.configFile == "" {
-		return command.Error("ERR The server is running without a config file")
-	}
-	var old []byte
-	var err error
-	path := cc.configFile
-	cc.slowDisk.useFile(func() { old, err = os.ReadFile(path) })
-	if err == nil {
-		_, err = textfile.Decode(old) // a file that cannot be read stays as it is
-	}
-	if err != nil && !os.IsNotExist(err) {
-		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
-	}
-	text := cc.config.Rewrite(string(old), append(cc.renames.lines(), cc.acl.userLines()...))
-	cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
-	if err != nil {
-		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
-	}
-	x.Reply.Status("OK")
-	return nil
-}
-
-// userLines returns the "user" lines of the configuration file. It has none if the users are in the aclfile.
-func (ac *accounts) userLines() []string {
-	if ac.config.ACLFile != "" {
-		return nil
-	}
-	var lines []string
-	for _, name := range sortedNames(ac.users) {
-		if ac.member.sharesUsers() && !ac.inFile[name] {
-			continue // a line would detach this node from later changes to the replicated user
-		}
-		line := "user " + config.Quote(name)
-		for rule := range strings.SplitSeq(ac.users[name].StoredRules(), " ") {
-			line += " " + config.Quote(rule)
-		}
-		lines = append(lines, line+"\n")
-	}
-	return lines
 }

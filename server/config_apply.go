@@ -22,7 +22,8 @@ import (
 // values before there is a server. New does not read the configuration again. The line of a user or of a renamed command
 // is no parameter.
 func (o *Options) Parameters() (*config.Table, error) {
-	given, bad := o.startSettings()
+	sources, bad := o.startSettings()
+	given := sources.Settings()
 	t, err := o.table(engine.New(engine.Options{Random: func() uint64 { return 0 }}))
 	if err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (o *Options) Parameters() (*config.Table, error) {
 			continue
 		}
 		if v.Name == "loadmodule" {
-			bad = errors.Join(bad, loadModule(v, t, slog.New(slog.DiscardHandler)))
+			bad = errors.Join(bad, loadModule(v, Commands(), t, slog.New(slog.DiscardHandler)))
 			continue
 		}
 		bad = errors.Join(bad, t.Give(v))
@@ -40,7 +41,7 @@ func (o *Options) Parameters() (*config.Table, error) {
 	if bad != nil {
 		return nil, errors.Join(bad, checkDirectives(given, t))
 	}
-	o.read = given
+	o.read = sources
 	return t, o.settleDir(t)
 }
 
@@ -86,11 +87,11 @@ func (o *Options) settleDir(t *config.Table) (err error) {
 }
 
 // configure makes the keyspace, and gives the parameters their values at start.
-func (s *Server) configure() error {
-	given, err := s.opts.startSettings()
-	if err != nil {
+func (s *Server) configure() (err error) {
+	if s.opts.read, err = s.opts.startSettings(); err != nil {
 		return err
 	}
+	given := s.opts.read.Settings()
 	s.ks = engine.New(engine.Options{Databases: databases(given), Random: s.opts.Random})
 	if s.config, err = s.opts.table(s.ks); err != nil {
 		return err
@@ -107,7 +108,7 @@ func (s *Server) configure() error {
 		case "rename-command":
 			set = s.renames.add
 		case "loadmodule":
-			set = func(v config.Setting) error { return loadModule(v, s.config, s.opts.Log) }
+			set = func(v config.Setting) error { return loadModule(v, Commands(), s.config, s.opts.Log) }
 		}
 		err = errors.Join(err, set(v))
 	}
@@ -121,6 +122,11 @@ func (s *Server) configure() error {
 		return err
 	}
 	s.opts.Dir = s.config.Dir // CONFIG SET does not move the data
+	if dir := s.config.Find("dir"); s.opts.OpenStore != nil {
+		dir.Rewritten = &s.opts.Dir
+	} else if s.opts.NoSave != "" && !dir.Given { // the directory may belong to another server
+		dir.Rewritten = &dir.Default
+	}
 	s.noteWithoutEffect()
 	s.config.AppendOnly = s.opts.OpenStore != nil
 	return nil
@@ -136,29 +142,31 @@ func (s *Server) noteWithoutEffect() {
 	}
 }
 
-// startSettings returns what the configuration says, the strongest last.
-func (o *Options) startSettings() (list []config.Setting, err error) {
+// startSettings reads the configuration. An error comes with the good lines.
+func (o *Options) startSettings() (_ *config.Sources, bad error) {
 	if o.read != nil {
 		return o.read, nil
 	}
-	var bad error
-	add := func(settings []config.Setting, err error) {
-		list, bad = append(list, settings...), errors.Join(bad, err)
-	}
+	sources := new(config.Sources)
 	if o.ConfigFile != "" {
-		add(config.ReadFile(o.ConfigFile))
-		if o.ConfigFile, err = filepath.Abs(o.ConfigFile); err != nil {
-			return nil, fmt.Errorf("configuration file: %w", err)
+		path, err := filepath.Abs(o.ConfigFile)
+		if err != nil {
+			return sources, fmt.Errorf("configuration file: %w", err)
 		}
+		bad = sources.AddFile(o.ConfigFile)
+		o.ConfigFile = path
 	}
-	add(config.ReadText(o.ConfigText, "standard input"))
+	bad = errors.Join(bad, sources.AddText(o.ConfigText, "standard input"))
+	option := func(name string, words ...string) {
+		bad = errors.Join(bad, sources.AddOption(config.Setting{Name: strings.ToLower(name), Words: words, Where: config.Option}))
+	}
 	for _, name := range sortedNames(o.Config) {
-		add(config.Expand(config.Setting{Name: strings.ToLower(name), Words: []string{o.Config[name]}, Where: config.Option}))
+		option(name, o.Config[name])
 	}
 	for _, words := range o.Arguments {
-		add(config.Expand(config.Setting{Name: strings.ToLower(words[0]), Words: words[1:], Where: config.Option}))
+		option(words[0], words[1:]...)
 	}
-	return list, bad
+	return sources, bad
 }
 
 // databases returns how many databases the settings ask for. The keyspace must know it before there is a

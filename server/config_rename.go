@@ -17,7 +17,7 @@ type renames []config.Setting
 // add takes a line of the configuration.
 func (r *renames) add(line config.Setting) error {
 	if len(line.Words) == 1 { // an option has all words in one
-		line.Words = strings.Fields(line.Words[0])
+		line.Words = line.Arguments()
 		if len(line.Words) == 1 {
 			line.Words = append(line.Words, "")
 		}

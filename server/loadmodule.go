@@ -14,7 +14,7 @@ import (
 )
 
 // loadModule accepts a loadmodule line if a bundled module replaces that file, or if there is a reason to ignore it.
-func loadModule(line config.Setting, params *config.Table, log *slog.Logger) error {
+func loadModule(line config.Setting, table *command.Table, params *config.Table, log *slog.Logger) error {
 	words := line.Words
 	if len(words) == 1 && line.Where == config.Option {
 		words = strings.Fields(words[0])
@@ -27,7 +27,7 @@ func loadModule(line config.Setting, params *config.Table, log *slog.Logger) err
 		log.Warn("Ignoring a loadmodule line", "file", words[0], "reason", reason)
 		return nil
 	}
-	modules := Commands().Modules()
+	modules := table.Modules()
 	i := slices.IndexFunc(modules, func(m command.Module) bool {
 		return slices.ContainsFunc(m.Replaces, func(part string) bool { return strings.Contains(file, part) })
 	})

@@ -30,7 +30,7 @@ type Options struct {
 	ConfigText string            // in the same syntax, for example from standard input
 	Config     map[string]string // by their names
 	Arguments  [][]string        // of the command line: a name and its words each
-	read       []config.Setting  // all of these, once Parameters has read them
+	read       *config.Sources   // all of these, once Parameters has read them
 
 	// Settings takes what CONFIG SET has changed when Serve returns, and gives it to the next server with these options, for
 	// example after ErrReload. nil keeps nothing.

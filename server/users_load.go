@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
@@ -17,9 +16,7 @@ import (
 
 // define keeps a "user" line until the command table exists.
 func (a *accounts) define(v config.Setting) error {
-	if len(v.Words) == 1 { // an option is one string
-		v.Words = strings.Fields(v.Words[0])
-	}
+	v.Words = v.Arguments()
 	if len(v.Words) == 0 {
 		return fmt.Errorf("%s: user: missing name", v.Where)
 	}
@@ -51,23 +48,28 @@ func (ac *accounts) loadUsers() error {
 
 // loadUserLines makes each user from its line alone. Every user starts without rights, the default user too.
 func (ac *accounts) loadUserLines() (bad error) {
-	parser := ac.parser()
-	parser.Stored = true
 	for _, v := range ac.lines {
-		u, words := parser.NewUser(v.Words[0]), v.Words[1:]
+		u, err := userFromLine(ac.parser(), v.Words)
 		if ac.inFile[u.Name] {
 			bad = errors.Join(bad, fmt.Errorf("%s: user %s: another line defines this user", v.Where, u.Name))
 		}
-		if u.Name == "default" {
-			words = append([]string{"reset"}, words...) // as Redis does: ACL LIST shows it
-		}
-		if err := parser.Apply(u, words); err != nil {
+		if err != nil {
 			bad = errors.Join(bad, fmt.Errorf("%s: user %s: %w", v.Where, u.Name, err))
 		}
 		ac.inFile[u.Name] = true
 		ac.users.Put(u)
 	}
 	return bad
+}
+
+// userFromLine makes a user of a name and its rules. The user has that name also if there is an error.
+func userFromLine(parser acl.Parser, words []string) (*acl.User, error) {
+	parser.Stored = true
+	u, rules := parser.NewUser(words[0]), words[1:]
+	if u.Name == "default" {
+		rules = append([]string{"reset"}, rules...) // as Redis does: ACL LIST shows it
+	}
+	return u, parser.Apply(u, rules)
 }
 
 // parseACLFile returns the users of the aclfile, from the result of reading it.

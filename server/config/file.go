@@ -1,18 +1,14 @@
 package config
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/server/resp"
 )
 
 // Setting is one line of redis.conf, or one option.
@@ -27,50 +23,19 @@ const Option = "option"
 
 // ReadFile returns the lines of a configuration file that set something, with those of
 // the files that it includes. An error names every bad line, and comes with the good ones.
-func ReadFile(path string) ([]Setting, error) { return readFile(path, nil) }
-
-// readFile reads one file. outer has the files that include it, the outermost first.
-func readFile(path string, outer []string) ([]Setting, error) {
-	if slices.Contains(outer, path) {
-		return nil, fmt.Errorf("configuration file %s includes itself", path)
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, errors.Unwrap(err))
-	}
-	return parse(string(text), "configuration file "+path, append(outer, path))
+func ReadFile(path string) ([]Setting, error) {
+	var s Sources
+	err := s.AddFile(path)
+	return s.Settings(), err
 }
 
 // ReadText returns the settings of a text in redis.conf syntax. source says in errors where it comes from.
-func ReadText(text, source string) ([]Setting, error) { return parse(text, source, nil) }
-
-// parse reads the lines of source, which the files in within include or are.
-func parse(text, source string, within []string) ([]Setting, error) {
-	var list []Setting
-	var errs []error
-	lines, err := splitLines(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", source, err)
-	}
-	for i, line := range lines {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		words, ok := resp.SplitWords([]byte(line))
-		where := fmt.Sprintf("%s, line %d", source, i+1)
-		if !ok || len(words) == 0 {
-			errs = append(errs, fmt.Errorf("%s: unbalanced quotes", where))
-			continue
-		}
-		set := Setting{Name: strings.ToLower(string(words[0])), Where: where}
-		for _, w := range words[1:] {
-			set.Words = append(set.Words, string(w))
-		}
-		expanded, err := include(set, within)
-		list, errs = append(list, expanded...), append(errs, err)
-	}
-	return list, errors.Join(errs...)
+//
+// Deprecated: Use [Sources.AddText].
+func ReadText(text, source string) ([]Setting, error) {
+	var s Sources
+	err := s.AddText(text, source)
+	return s.Settings(), err
 }
 
 // splitLines decodes a configuration file.
@@ -85,31 +50,12 @@ func splitLines(text string) (lines []string, _ error) {
 }
 
 // Expand returns the settings in the files that an "include" option names. It returns any other option as it is.
-func Expand(option Setting) ([]Setting, error) { return include(option, nil) }
-
-// include reads the files that an "include" line names: one that must be there, or any
-// number that match a pattern.
-func include(line Setting, outer []string) (list []Setting, err error) {
-	if line.Name != "include" {
-		return []Setting{line}, nil
-	}
-	if len(line.Words) != 1 {
-		return nil, fmt.Errorf("%s: include: %w", line.Where, errWords)
-	}
-	paths := line.Words
-	if strings.ContainsAny(paths[0], "*?[") {
-		if paths, err = filepath.Glob(paths[0]); err != nil {
-			return nil, fmt.Errorf("%s: include: %w", line.Where, err)
-		}
-	}
-	for _, path := range paths {
-		settings, bad := readFile(path, outer)
-		if bad != nil {
-			err = errors.Join(err, fmt.Errorf("%s: include: %w", line.Where, bad))
-		}
-		list = append(list, settings...)
-	}
-	return list, err
+//
+// Deprecated: Use [Sources.AddOption].
+func Expand(option Setting) ([]Setting, error) {
+	var s Sources
+	err := s.AddOption(option)
+	return s.Settings(), err
 }
 
 // Give sets a parameter at start.
@@ -124,9 +70,12 @@ func (t *Table) Give(v Setting) error {
 	if len(v.Words) != 1 && !p.takesWords() {
 		return fmt.Errorf("%s: %s: %w", v.Where, v.Name, errWords)
 	}
+	if p.takesWords() {
+		v.Words = v.Arguments()
+	}
 	text := strings.Join(v.Words, " ")
 	if p.Name == "save" && p.Given && text != "" { // each line adds to those before it, an empty one takes them back
-		text = p.Value.String() + " " + text
+		text = addSavePoints(p.Value.String(), text)
 	}
 	if err := p.Value.Set(text); err != nil {
 		return fmt.Errorf("%s: %s: %w", v.Where, v.Name, err)
@@ -138,55 +87,23 @@ func (t *Table) Give(v Setting) error {
 	return nil
 }
 
+// addSavePoints appends the pairs that old lacks. An option repeats those that CONFIG REWRITE has put into the file.
+func addSavePoints(old, added string) string {
+	known := slices.Collect(slices.Chunk(strings.Fields(old), 2))
+	for pair := range slices.Chunk(strings.Fields(added), 2) {
+		if !slices.ContainsFunc(known, func(k []string) bool { return slices.Equal(k, pair) }) {
+			old += " " + strings.Join(pair, " ")
+		}
+	}
+	return old
+}
+
 // Blame returns err, which the value of a parameter has caused, with the line that has set the parameter.
 func (t *Table) Blame(name string, err error) error {
 	if p := t.Find(name); err != nil && p != nil && p.where != "" {
 		return fmt.Errorf("%s: %w", p.where, err)
 	}
 	return err
-}
-
-// rewriteMark stands above the lines that Rewrite adds.
-const rewriteMark = "# Generated by CONFIG REWRITE\n"
-
-// Rewrite returns the configuration file old with the present values. Comments stay, and so do the places of
-// the parameters that old names. Other parameters are added if they are not at their default. The lines of
-// users take the place of those in old. An "include" becomes a comment: otherwise the values of the included
-// file would come back at the next start. The result is UTF-8 with LF line ends. If old cannot be decoded, nothing of it stays.
-func (t *Table) Rewrite(old string, users []string) []byte {
-	var out bytes.Buffer
-	written := map[*Parameter]bool{}
-	marked := false
-	lines, _ := splitLines(old)
-	for line := range strings.Lines(strings.TrimRight(strings.Join(lines, "\n"), "\n") + "\n") {
-		words := strings.Fields(line)
-		if len(words) == 0 || words[0][0] == '#' {
-			marked = marked || line == rewriteMark
-			out.WriteString(line)
-			continue
-		}
-		if strings.EqualFold(words[0], "include") {
-			out.WriteString("# " + line)
-		}
-		if p := t.Find(words[0]); p != nil && !written[p] {
-			written[p] = true
-			out.WriteString(p.line())
-		}
-	}
-	var added []string
-	for _, p := range t.list {
-		if !written[p] && p.fileValue() != p.initial && p.Name != "dir" {
-			added = append(added, p.line())
-		}
-	}
-	added = append(added, users...)
-	if len(added) > 0 && !marked {
-		out.WriteString(rewriteMark)
-	}
-	for _, line := range added {
-		out.WriteString(line)
-	}
-	return out.Bytes()
 }
 
 func (p *Parameter) fileValue() string {
@@ -218,9 +135,12 @@ func Quote(word string) string {
 	return string(quote.Append(nil, []byte(word)))
 }
 
-// WriteFile replaces a file at once: readers see the old or the new content.
+// WriteFile replaces a file at once: readers see the old or the new content. It keeps its permissions, which may protect passwords.
 func WriteFile(path string, content []byte) error {
 	return files.Replace(path, func(f *os.File) error {
+		if old, err := os.Stat(path); err == nil {
+			f.Chmod(old.Mode().Perm()) // some file systems have no permissions
+		}
 		_, err := f.Write(content)
 		return err
 	})

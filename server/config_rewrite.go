@@ -1,0 +1,115 @@
+package server
+
+// CONFIG REWRITE: after it, a restart gives the same parameters, users and data. It runs on the event loop.
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/listen"
+)
+
+// rewrite writes the present values into the configuration file. Without such a file the store keeps
+// what CONFIG SET has changed.
+func (cc *configCommands) rewrite(x *command.Ctx) error {
+	switch {
+	case cc.configFile != "":
+		if err := cc.rewriteFile(cc.configFile); err != nil {
+			return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
+		}
+	case *cc.store != nil:
+		cc.params.storeAll()
+	default:
+		return command.Error("ERR The server is running without a config file")
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+func (cc *configCommands) rewriteFile(path string) (err error) {
+	var old []byte
+	cc.slowDisk.useFile(func() { old, err = os.ReadFile(path) })
+	if err == nil {
+		_, err = textfile.Decode(old) // a file that cannot be read stays as it is
+	}
+	if err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	if p := cc.config.Find("requirepass"); cc.member.store != nil && cc.config.ClusterSecret == "" {
+		p.Rewritten = &p.Start // the nodes authenticate each other with it, and the store has the clients' password
+	}
+	draft := cc.sources.Edit(string(old), func(t *config.Table, v config.Setting) error {
+		if v.Name == "loadmodule" {
+			return loadModule(v, cc.env.Table, t, slog.New(slog.DiscardHandler))
+		}
+		return t.Give(v)
+	})
+	text, err := draft.Text(cc.config, append(cc.renames.without(draft.Renames).lines(), cc.acl.userLines(draft)...))
+	if err == nil {
+		cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
+	}
+	return err
+}
+
+// without returns the renames of the commands that lines do not rename.
+func (r renames) without(lines []config.Setting) renames {
+	r = slices.Clone(r)
+	for _, line := range lines {
+		name := line.Arguments()[0]
+		if i := slices.IndexFunc(r, func(v config.Setting) bool { return strings.EqualFold(v.Words[0], name) }); i >= 0 {
+			r = slices.Delete(r, i, i+1)
+		}
+	}
+	return r
+}
+
+// userLines returns the "user" lines of the main file. It has none if the users are in the aclfile.
+func (ac *accounts) userLines(draft *config.Draft) (lines []string) {
+	if ac.config.ACLFile != "" {
+		return nil
+	}
+	implied := ac.impliedUsers(draft)
+	for _, name := range sortedNames(implied) {
+		if ac.users[name] == nil || name != "default" && ac.member.sharesUsers() && !ac.inFile[name] {
+			lines = append(lines, "user "+config.Quote(name)+" "+config.Deleted+"\n")
+		}
+	}
+	for _, name := range sortedNames(ac.users) {
+		rules := ac.users[name].StoredRules()
+		if rules == implied[name] || ac.member.sharesUsers() && !ac.inFile[name] {
+			continue // a line would hide later changes to the included file, or to the replicated user
+		}
+		line := "user " + config.Quote(name)
+		for rule := range strings.SplitSeq(rules, " ") {
+			line += " " + config.Quote(rule)
+		}
+		lines = append(lines, line+"\n")
+	}
+	return lines
+}
+
+// impliedUsers returns the rules of the users that included files decide about, by name.
+func (ac *accounts) impliedUsers(draft *config.Draft) map[string]string {
+	implied := map[string]string{}
+	if draft.HasIncludes && !ac.inFile["default"] { // through requirepass
+		implied["default"] = ac.newDefaultUser().StoredRules()
+	}
+	parser := ac.parser()
+	parser.AllowMissing = true
+	for _, v := range draft.Included {
+		if v.Name != "user" {
+			continue
+		}
+		u, err := userFromLine(parser, v.Arguments())
+		implied[u.Name] = ""
+		if err == nil {
+			implied[u.Name] = u.StoredRules()
+		}
+	}
+	return implied
+}
