@@ -129,12 +129,12 @@ func (vm *interpreter) log(c *lua.Call) int {
 	if c.N() < 2 {
 		vm.throw(c, "ERR redis.log() requires two arguments or more.")
 	}
-	if !c.Arg(1).IsNumber() {
+	level, ok := c.ToNumber(c.Arg(1))
+	if !ok {
 		vm.throw(c, "ERR First argument must be a number (log level).")
 	}
-	level := c.Arg(1).Number()
-	if level < 0 || level > 3 {
-		vm.throw(c, "ERR Invalid debug level.")
+	if !(level > -1 && level < 4) { // Redis drops the fraction, as in setresp and set_repl
+		vm.throw(c, "ERR Invalid log level.")
 	}
 	var msg strings.Builder
 	size := 0
@@ -162,7 +162,7 @@ func (vm *interpreter) setresp(c *lua.Call) int {
 		vm.throw(c, "ERR redis.setresp() requires one argument.")
 	}
 	n, _ := c.ToNumber(c.Arg(1))
-	if n != 2 && n != 3 {
+	if !(n >= 2 && n < 4) {
 		vm.throw(c, "ERR RESP version must be 2 or 3.")
 	}
 	vm.run.sink.proto = int(n)
@@ -172,9 +172,9 @@ func (vm *interpreter) setresp(c *lua.Call) int {
 // setRepl is redis.set_repl. It only checks its argument, because evald makes every write durable.
 func (vm *interpreter) setRepl(c *lua.Call) int {
 	if c.N() != 1 {
-		vm.throw(c, "ERR redis.set_repl() requires two arguments.")
+		vm.throw(c, "ERR redis.set_repl() requires one argument.")
 	}
-	if n, _ := c.ToNumber(c.Arg(1)); n < 0 || n > 3 {
+	if n, _ := c.ToNumber(c.Arg(1)); n <= -1 || n >= 4 {
 		vm.throw(c, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return c.Return0()
@@ -212,10 +212,13 @@ func (vm *interpreter) aclCheckCmd(c *lua.Call) int {
 	if v.IsNil() {
 		vm.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
 	}
+	if v.IsString() {
+		vm.throw(c, v.Str())
+	}
 	return c.Return1(v)
 }
 
-// permitted returns whether the client may run ctx.Args, or nil if there is no such command.
+// permitted returns whether the client may run ctx.Args, nil if there is no such command, or the text of another error.
 func (vm *interpreter) permitted(ctx *command.Ctx) lua.Value {
 	spec, err := vm.opt.Env.Table.Resolve(ctx.Args)
 	if err != nil {
@@ -223,6 +226,9 @@ func (vm *interpreter) permitted(ctx *command.Ctx) lua.Value {
 	}
 	if spec == nil {
 		return lua.Nil
+	}
+	if command.CheckArity(spec, ctx.Args) != nil {
+		return vm.state.Intern("ERR Wrong number of args for redis.acl_check_cmd()")
 	}
 	ctx.Spec = spec
 	if client, ok := ctx.Client.(interface{ Permitted(*command.Ctx) bool }); ok { // a question is no ACL LOG entry

@@ -91,7 +91,7 @@ func TestEvalRepliesAsRedis(t *testing.T) {
 		{"redis.call({})", "-ERR Lua redis lib command arguments must be strings or integers script: SHA, on @user_script:1.\r\n"},
 		{"return redis.sha1hex()", "-ERR wrong number of arguments script: SHA, on @user_script:1.\r\n"},
 		{"redis.log()", "-ERR redis.log() requires two arguments or more. script: SHA, on @user_script:1.\r\n"},
-		{"redis.log(10,'x')", "-ERR Invalid debug level. script: SHA, on @user_script:1.\r\n"},
+		{"redis.log(10,'x')", "-ERR Invalid log level. script: SHA, on @user_script:1.\r\n"},
 		{"error({err='MY x'})", "-MY x script: SHA, on @user_script:1.\r\n"},
 		{"error('boom',0)", "-ERR boom script: SHA, on @user_script:1.\r\n"},
 		{"error('boom')", "-ERR user_script:1: boom script: SHA, on @user_script:1.\r\n"},

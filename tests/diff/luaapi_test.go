@@ -1,0 +1,24 @@
+package diff
+
+import (
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// The functions of the table redis treat odd arguments as those of Redis 8.8 do.
+func TestLuaAPIArguments(t *testing.T) {
+	c, peer := proctest.Dial(t, proctest.Start(t, proctest.Build(t))), proctest.Dial(t, redistest.Redis88.Start(t))
+	for _, name := range []string{"acl_check_cmd", "log", "set_repl", "setresp", "sha1hex", "status_reply", "error_reply",
+		"replicate_commands", "breakpoint", "debug", "call", "pcall"} {
+		for _, args := range []string{"", "nil", "{}", "true", "2", "9", "-1", "2.5", "3.5", "'2'", "'x'", "9, 'x'", "-1, 'x'", "'1', 'x'",
+			"3.5, 'x'", "-0.5, 'x'", "0, {}", "'get'", "'get', 'k'", "'get', 'k', 'l'", "'get', {}", "'object'", "'object', 'x'",
+			"'object', 'encoding'"} {
+			script := "return redis." + name + "(" + args + ")"
+			if got, want := c.Try("EVAL", script, "0"), peer.Try("EVAL", script, "0"); got != want {
+				t.Errorf("%s: got %s, want %s", script, got, want)
+			}
+		}
+	}
+}
