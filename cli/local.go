@@ -88,12 +88,15 @@ func (s *testServer) Own() bool { return true }
 func (s *testServer) Dial(context.Context) (net.Conn, error) { return s.server.Dial(), nil }
 
 // Renew implements luatest.Server: another server takes the place of this one.
-func (s *testServer) Renew(context.Context) error {
+func (s *testServer) Renew(context.Context) error { return s.RenewAt(time.Time{}) }
+
+// RenewAt is Renew with a LocalOptions.Time.
+func (s *testServer) RenewAt(at time.Time) error {
 	if err := s.Close(); err != nil {
 		return err
 	}
 	server, err := s.app.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"},
-		CallbackFailed: s.callbackFailed, OwnerNeeds: s.ownerNeeds})
+		CallbackFailed: s.callbackFailed, OwnerNeeds: s.ownerNeeds, Time: at})
 	if err != nil {
 		return err
 	}

@@ -5,13 +5,15 @@ package cli
 import (
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/evald/evald/project/luatest"
 )
 
 // scratchServer implements luatest.Probes.Start.
 func (a *App) scratchServer() (net.Conn, func(), error) {
-	s, err := a.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"}})
+	s, err := a.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"},
+		Time: time.Unix(0, 0)}) // the clock then advances to that of the test, which may be in the past
 	if err != nil {
 		return nil, nil, err
 	}

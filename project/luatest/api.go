@@ -22,7 +22,7 @@ func (r *runner) openAPI() {
 	s.SetBudget(r.budget())
 	s.Register("", []lua.Function{{Name: "test", Fn: r.declare}, {Name: "expect", Fn: r.expect}, {Name: "user", Fn: r.user},
 		{Name: "print", Fn: r.print}})
-	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}})
+	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}, {Name: "set", Fn: r.setClock}})
 	redis := s.Register("redis", r.calls(func() *session { return r.main }))
 	r.words = r.only("expect(...) has equals, matches, between and fails")
 	r.clients = r.only("a user has call, fcall, eval, start, watch, subscribe, psubscribe and ssubscribe")
@@ -30,7 +30,7 @@ func (r *runner) openAPI() {
 	s.SetField(redis, "int64", lua.TableValue(integers))
 	s.Protect(integers)
 	r.openExtras(redis)
-	clock.SetMetatable(r.only("clock has advance"))
+	clock.SetMetatable(r.only("clock has advance and set"))
 	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, start, watch, subscribe, psubscribe, ssubscribe, " +
 		"int64, date, crypto and base64"))
 	s.Protect(clock)
@@ -119,7 +119,11 @@ func (r *runner) advanceClock(c *lua.Call) int {
 	if ms < 0 || ms > 1e12 || ms != math.Trunc(ms) {
 		c.ArgError(1, "expected a non-negative integer number of milliseconds")
 	}
-	r.end(c, r.advance(int64(ms)))
+	return r.advanceBy(c, int64(ms))
+}
+
+func (r *runner) advanceBy(c *lua.Call, ms int64) int {
+	r.end(c, r.advance(ms))
 	failed, err := r.callbackError()
 	r.end(c, err)
 	if failed != nil {
@@ -157,6 +161,7 @@ func (r *runner) inTest(c *lua.Call, name string) {
 	if r.run.started.IsZero() {
 		c.Errorf("%s must be called inside a test: each test starts with an empty server", name)
 	}
+	r.run.used = r.run.used || name != "redis.date.now" // so that clock.set can count from now
 	r.settle()
 }
 

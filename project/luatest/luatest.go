@@ -122,6 +122,8 @@ type run struct {
 	users    []string       // made by user()
 	sessions []*session     // of these
 	blocked  []string       // the ids of the clients that redis.start has left blocked
+	used     bool           // it has called the server
+	dated    bool           // by clock.set
 	changed  bool           // the server is another one than before, besides its data
 	spoiled  bool           // the connection is in another state than before
 	settings [][2]string    // parameters of a server that others use, as they were before the test
@@ -177,7 +179,7 @@ func (r *runner) test(t testCase) error {
 	}
 	start := time.Now()
 	r.run.started, r.run.deadline = start, start.Add(r.options.Timeout)
-	r.run.declared = t.line
+	r.run.declared, r.run.used, r.run.dated = t.line, false, false
 	r.run.probed, r.run.probeError = map[string]int{}, probeError{}
 	r.run.open, r.run.failed, r.run.changed, r.run.spoiled = nil, nil, false, false
 	e := r.state.CallFunction(t.body, r.finish)

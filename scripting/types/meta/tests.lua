@@ -44,6 +44,11 @@ clock = {}
 ---@return any error
 function clock.advance(ms) end
 
+---Sets the date, also to the past. Call it before the test's other calls. Calling it again advances the clock to that time.
+---@param time integer|string milliseconds since 1970, or a text such as '2026-03-29 03:00', in UTC unless it has an offset
+---@return any error
+function clock.set(time) end
+
 ---Returns `call`, `fcall`, `eval`, `start`, `watch` and the subscribing functions of a user with these rules: `user('+@read ~stock:*')`.
 ---@param rules string as ACL SETUSER takes them
 ---@param name? string the name of the new user
