@@ -172,21 +172,6 @@ func (c *compiler) format(a []value) value {
 	return result
 }
 
-func (c *compiler) formatTime(a []value) value {
-	const verbs = "YymdejHIMSpaAbBFTRDzZ"
-	layouts := [len(verbs)]string{"2006", "06", "01", "02", "_2", "002", "15", "03", "04", "05", "PM", "Mon", "Monday",
-		"Jan", "January", time.DateOnly, time.TimeOnly, "15:04", "01/02/06", "-0700", "MST"}
-	t := utc(number(a[0]))
-	return c.expandVerbs(optionalText(a, 1, "%FT%TZ"), 0, func(verb string) string {
-		i := strings.Index(verbs, verb)
-		if i < 0 {
-			unsupported("time format", "%"+verb)
-		}
-		c.hold(valueSize)
-		return t.Format(layouts[i])
-	})
-}
-
 func (c *compiler) split(a []value) value {
 	var list []value
 	separators, strip := optionalText(a, 1, ","), optionalText(a, 2, " ")
