@@ -22,12 +22,12 @@ release-tools: ## [checks/publish] install the tools of make dist and make image
 	@test "$$(cat .release/tools/pinned 2>/dev/null)" = "$(RELEASE_TOOLS)" || { rm -rf .release/tools && \
 	  micromamba create -y -q -p "$(CURDIR)/.release/tools" -c conda-forge $(RELEASE_TOOLS) >/dev/null && \
 	  echo "$(RELEASE_TOOLS)" >.release/tools/pinned; }
-release-check: ## [checks/publish] fail until packaging/publisher.env names the publisher; run it before uploading a release
+release-check: tzdata-check ## [checks/publish] fail without a publisher in packaging/publisher.env, or with old time zone data; run it before a release
 	@packaging/check-publisher.sh packaging/publisher.env
 # This keeps the output of `make packages`.
 dist-clean:
 	@rm -f dist/evald-*-*-*.tar.gz dist/evald_*.deb dist/evald-*.oci.tar dist/evald-chart-*.tgz dist/evald-*.cdx.json dist/SHA256SUMS
-dist: dist-clean tzdata-check release-tools ## [checks/publish] build archives, Debian packages, image, chart, SBOMs and checksums in ./dist: PLATFORMS=linux/amd64 PGO=off
+dist: dist-clean release-tools ## [checks/publish] build archives, Debian packages, image, chart, SBOMs and checksums in ./dist: PLATFORMS=linux/amd64 PGO=off
 	packaging/release.sh
 packages: ## [checks/publish] build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
 	cd clients/ts && npm ci --loglevel=error --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist

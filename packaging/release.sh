@@ -35,7 +35,8 @@ stage() {
   mkdir -p "$out" "$files/share"
   go run -pgo=off ./internal/testutil/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
   cp -R README.md LICENSE NOTICE CHANGELOG.md SECURITY.md CONTRIBUTING.md docs packaging "$files/"
-  git ls-files -z examples 'clients/*/README.md' scripting/lua/README.md | xargs -0 cp --parents -t "$files" # the manual links to these
+  # The manual links to these.
+  git ls-files -z examples scripts/recipes 'clients/*/README.md' scripting/lua/README.md | xargs -0 cp --parents -t "$files"
   go build -trimpath -buildvcs=false -pgo="$PGO" -ldflags "$LINK_FLAGS" -o "$work/evald" .
   "$work/evald" manual >"$files/share/evald.1"
   for shell in bash zsh fish; do "$work/evald" completion $shell >"$files/share/evald.$shell"; done
