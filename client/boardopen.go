@@ -25,9 +25,16 @@ func (b *Board) ambiguous() bool {
 	return !b.o.legacy() && (strings.HasSuffix(b.name, ":info") || strings.HasSuffix(b.name, ":scores"))
 }
 
+// storedBoard is the reply of lb_inspect. The options are empty for a plain sorted set.
+type storedBoard struct {
+	total       int64
+	order, ties string
+	ranks       Ranks
+}
+
 // locate returns the board with the keys under which it exists or is to be made, and lb_inspect's reply (nil: there is
 // no such board).
-func (b *Board) locate(ctx context.Context) (*Board, *reply, error) {
+func (b *Board) locate(ctx context.Context) (*Board, *storedBoard, error) {
 	r, err := b.c.array(ctx, 4, "lb_inspect", b.keys[:2])
 	if errors.Is(err, ErrNotFound) && b.ambiguous() {
 		plain := tagged("lb", b.group, b.name)
@@ -38,13 +45,17 @@ func (b *Board) locate(ctx context.Context) (*Board, *reply, error) {
 		if r, err = b.c.array(ctx, 4, "lb_inspect", keys); err == nil {
 			at := *b
 			at.keys = b.o.keys(plain)
-			return &at, r, nil
+			b = &at
 		}
 	}
 	if errors.Is(err, ErrNotFound) {
 		return b, nil, nil
 	}
-	return b, r, err
+	if err != nil {
+		return b, nil, err
+	}
+	found := &storedBoard{total: r.int(), order: r.str(), ranks: Ranks(r.str()), ties: r.str()}
+	return b, found, r.err
 }
 
 // open is locate for a call other than Create. It refuses a board that ranks differently from what the options
@@ -58,23 +69,21 @@ func (b *Board) open(ctx context.Context) (*Board, error) {
 	if o.legacy() || !stated && (b.opened.Load() || !b.ambiguous()) {
 		return b, nil
 	}
-	at, r, err := b.locate(ctx)
-	if r == nil {
+	at, found, err := b.locate(ctx)
+	if found == nil || err != nil {
 		return at, err
 	}
-	r.int()
-	order, _, ties := r.str(), r.str(), r.str()
+	order, ties := found.order, found.ties
 	if o.Ascending && order == "desc" || o.Descending && order == "asc" || o.FirstCome && ties == "name" {
-		return nil, boardConflict(fmt.Sprintf("CONFLICT board %s has order %s and ties %s", b.name, order, ties))
+		return nil, boardConflict{fmt.Errorf("CONFLICT board %s has order %s and ties %s", b.name, order, ties)}
 	}
 	b.opened.Store(at == b && order != "")
-	return at, r.err
+	return at, nil
 }
 
 var errBothOrders = errors.New("a board cannot be both Ascending and Descending")
 
 // boardConflict is an ErrConflict with a text of its own.
-type boardConflict string
+type boardConflict struct{ error }
 
-func (e boardConflict) Error() string { return string(e) }
-func (boardConflict) Unwrap() error   { return ErrConflict }
+func (e boardConflict) Unwrap() []error { return []error{ErrConflict, e.error} }

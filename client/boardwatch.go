@@ -26,7 +26,7 @@ func (b *Board) watch(ctx context.Context, count int64, yield func([]Row) bool) 
 	if b.o.legacy() {
 		return errors.New("watch a board: the deprecated options Meta and Dense are not supported")
 	}
-	keys, err := onBoards(ctx, []*Board{b}, func(keys []string) (prefixed []any, err error) {
+	keys, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (prefixed []any, err error) {
 		for _, key := range keys {
 			prefixed = append(prefixed, b.c.Key(key))
 		}

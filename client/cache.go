@@ -163,7 +163,11 @@ func (c *Cache[T]) get(ctx context.Context, f *flight, load func(ctx context.Con
 		sent := c.flights.tick()
 		r, err := c.ask(ctx, 5, "cache_get_or_lease", keys, args...)
 		if err != nil {
-			go c.abandon(ctx, keys[:1], owner) // the request may have taken the lease
+			if !isFull(err) {
+				go c.abandon(ctx, keys[:1], owner) // the request may have taken the lease
+			} else if v, found := c.peek(ctx, keys[0]); found != nil {
+				return v, *found
+			}
 			if ctx.Err() != nil {
 				return zero, outcome{err: ctx.Err()}
 			}

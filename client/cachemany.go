@@ -21,7 +21,11 @@ func (c *Cache[T]) GetMany(ctx context.Context, group string, keys []string, loa
 	for {
 		leased, waiting, err := c.lookMany(ctx, group, keys, owner, found)
 		if err != nil {
-			go c.abandon(ctx, c.entries(group, keys), owner) // the request may have taken leases
+			if !isFull(err) {
+				go c.abandon(ctx, c.entries(group, keys), owner) // the request may have taken leases
+			} else if keys = c.peekMany(ctx, group, keys, found); len(keys) == 0 {
+				return found, nil
+			}
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}

@@ -31,6 +31,7 @@ func (c contract) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		if f, keys, args, ok := functionCall(cmd.Args()); ok {
 			called.Store(f.Name, true)
+			noteKeys(f, keys)
 			if err := checkCall(f.Pattern, keys, args); err != nil {
 				c.t.Errorf("%s %v %v: %v", f.Name, keys, args, err)
 			}
@@ -149,6 +150,10 @@ func checkCoverage(code int) int {
 			superseded := f.Name == "queue_push" || f.Name == "queue_claim" || f.Name == "sess_get"
 			if _, ok := called.Load(f.Name); !ok && !superseded {
 				fmt.Fprintf(os.Stderr, "no typed call of %s was made\n", f.Name)
+				code = 1
+			}
+			for _, key := range foreignExampleKeys(f) {
+				fmt.Fprintf(os.Stderr, "the example of %s has the key %s, which the client names differently\n", f.Name, key)
 				code = 1
 			}
 		}

@@ -57,6 +57,10 @@ func TestGet(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(app, "go", "mod", "init", "example.org/app")
+	guide, err := os.ReadFile(filepath.Join(root, "docs/build/clients.md"))
+	if command := "\ngo get " + module + "/client@"; err != nil || !strings.Contains(string(guide), command) {
+		t.Errorf("the guide lacks %q, so users would download the server's dependencies (%v)", command, err)
+	}
 	run(app, "go", "get", module+"/client@"+version)
 	modules := strings.Fields(string(run(app, "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", ".")))
 	slices.Sort(modules)

@@ -1,14 +1,12 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -39,8 +37,10 @@ type BoardOptions struct {
 	Ascending bool  // the lowest score is best
 	Ranks     Ranks // Ordinal by default
 	FirstCome bool  // of equal scores the one reached first ranks first; otherwise the member's bytes decide
-	Cap       int64 // members the board keeps, 0 = any number
-	ExpireAt  time.Time
+	// Cap is the number of members that the board keeps, 0 = any number. It forgets the scores of all others, so their
+	// increments never add up. With Increment, leave it 0 and call [Board.Trim] when the period is over.
+	Cap      int64
+	ExpireAt time.Time
 
 	// Deprecated: every board takes metadata. With Meta or Dense the Board makes the calls of the first release,
 	// which pass the options each time.
@@ -62,7 +62,7 @@ type Board struct {
 	opened      *atomic.Bool // the board was found under keys
 }
 
-// NewBoard returns the board of that name within the group. The first call that writes makes the board.
+// NewBoard returns the board of that name within the group. The first score makes the board.
 func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 	if o.Ranks == "" {
 		o.Ranks = Ordinal
@@ -74,66 +74,15 @@ func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 	return b
 }
 
-// Create makes the board or, if it is there, gives it these options. Other calls do that by themselves when there is
-// none, so Create is needed only to change the cap, the expiry or the kind of ranks.
-func (b *Board) Create(ctx context.Context) (err error) {
-	if b.o.Ascending && b.o.Descending {
-		return errBothOrders
-	}
-	if b.o.legacy() {
-		return nil // each call passes the options
-	}
-	b, found, err := b.locate(ctx)
-	if err != nil {
-		return err
-	}
-	order, ties, expireAt := "desc", "name", int64(0)
-	if found != nil {
-		found.int()
-		order, _, ties = cmp.Or(found.str(), order), found.str(), cmp.Or(found.str(), ties)
-	}
-	if b.o.Ascending {
-		order = "asc"
-	} else if b.o.Descending {
-		order = "desc"
-	}
-	if b.o.FirstCome {
-		ties = "first"
-	}
-	if !b.o.ExpireAt.IsZero() {
-		expireAt = b.o.ExpireAt.UnixMilli()
-	}
-	_, err = b.c.Call(ctx, "lb_create", b.keys, order, string(b.o.Ranks), ties, b.o.Cap, expireAt)
-	return err
-}
-
-// onBoards makes a call with the keys of the boards. If one has not been made yet, it makes them all and calls again: the
-// call cannot have run.
-func onBoards[T any](ctx context.Context, boards []*Board, call func(keys []string) (T, error)) (v T, err error) {
-	keys, err := keysOf(ctx, boards)
-	if err != nil {
-		return v, err
-	}
-	v, err = call(keys)
-	if err != nil && strings.Contains(err.Error(), ": BADARG keys: the ranks of ") {
-		return v, boardConflict("CONFLICT the board and its options disagree on dense ranks: " + err.Error())
-	}
-	if err == nil || !strings.Contains(err.Error(), ": NOBOARD ") {
-		return v, err
-	}
-	for _, b := range boards {
-		if err := b.Create(ctx); err != nil {
-			return v, err
-		}
-	}
-	return call(keys)
-}
-
 func (b *Board) array(ctx context.Context, n int, name string, args ...any) (*reply, error) {
 	if b.o.legacy() {
 		return b.legacyArray(ctx, n, name, args)
 	}
-	return onBoards(ctx, []*Board{b}, func(keys []string) (*reply, error) { return b.c.array(ctx, n, name, keys, args...) })
+	s := scoresNone
+	if name == "lb_submit" {
+		s = scoresAll
+	}
+	return onBoards(ctx, []*Board{b}, s, func(keys []string) (*reply, error) { return b.c.array(ctx, n, name, keys, args...) })
 }
 
 // keysOf opens several boards, which must have one group, and returns their keys.
@@ -196,7 +145,7 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 		}
 		args = append(args, i+1, member, formatScore(score))
 	}
-	r, err := onBoards(ctx, boards, func(keys []string) (*reply, error) {
+	r, err := onBoards(ctx, boards, scoresAll, func(keys []string) (*reply, error) {
 		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, boards[0].o.args("lb_submit_many", args...)...)
 	})
 	if err != nil {
@@ -255,7 +204,9 @@ func (b *Board) StrictlyBeats(ctx context.Context, member string) (float64, erro
 	if b.o.legacy() {
 		return 0, errors.New("StrictlyBeats needs a board without the deprecated options")
 	}
-	share, err := onBoards(ctx, []*Board{b}, func(keys []string) (int64, error) { return b.c.integer(ctx, "lb_beats", keys, member) })
+	share, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (int64, error) {
+		return b.c.integer(ctx, "lb_beats", keys, member)
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -317,7 +268,7 @@ func (b *Board) Percentile(ctx context.Context, score float64) (float64, error) 
 
 // ScoreAt returns the score at a percentile (0 to 100); ErrNotFound on an empty board.
 func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error) {
-	v, err := onBoards(ctx, []*Board{b}, func(keys []string) (any, error) {
+	v, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (any, error) {
 		const name = "lb_score_at"
 		return b.c.Call(ctx, name, b.o.keysFor(name, keys), b.o.args(name, int64(math.Round(percentile*100)))...)
 	})
@@ -333,9 +284,10 @@ func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error
 
 // Remove removes members with all their data and returns how many there were.
 func (b *Board) Remove(ctx context.Context, members ...string) (int64, error) {
-	return onBoards(ctx, []*Board{b}, func(keys []string) (int64, error) {
+	removed, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (int64, error) {
 		return b.c.integer(ctx, "lb_remove", keys, b.o.args("lb_remove", anys(members)...)...)
 	})
+	return removed, ignoreMissing(err)
 }
 
 // Trim drops the worst members beyond keep, a thousand at a time, and returns how many.
@@ -343,7 +295,7 @@ func (b *Board) Trim(ctx context.Context, keep int64) (int64, error) {
 	for dropped := int64(0); ; {
 		r, err := b.array(ctx, 1, "lb_trim", keep, 1000)
 		if err != nil {
-			return dropped, err
+			return dropped, ignoreMissing(err)
 		}
 		n := r.int()
 		if dropped += n; n < 1000 {
@@ -366,9 +318,16 @@ func (b *Board) RolloverTop(ctx context.Context, archive string, expire time.Dur
 	if err != nil {
 		return 0, err
 	}
-	r, err := onBoards(ctx, []*Board{b}, func(keys []string) (*reply, error) {
+	r, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (*reply, error) {
 		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(keys, to.keys), b.o.args("lb_rollover", ms(expire), rows)...)
 	})
+	if failedWith(err, "NOBOARD ") { // as for an empty board
+		_, found, err := to.locate(ctx)
+		if found == nil {
+			return 0, err
+		}
+		return found.total, err
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -397,9 +356,10 @@ func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sou
 		}
 		args = append(args, formatScore(weight))
 	}
-	return onBoards(ctx, append([]*Board{b}, sources...), func(keys []string) (int64, error) {
+	members, err := onBoards(ctx, append([]*Board{b}, sources...), scoresFirst, func(keys []string) (int64, error) {
 		return b.c.integer(ctx, "lb_merge", keys, b.o.args("lb_merge", args...)...)
 	})
+	return members, ignoreMissing(err)
 }
 
 func anys(list []string) []any {

@@ -12,6 +12,8 @@ import (
 	mathrand "math/rand/v2"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/evald/evald/internal/base/ctxtime"
 )
 
@@ -87,8 +89,8 @@ func (l *Lock) Token() string { return l.token }
 // FencedSet). A lock alone cannot stop a holder that slept through its TTL.
 func (l *Lock) Fence() int64 { return l.fence }
 
-// Release gives the lock back. It returns ErrLost if the lock was not held any more. It can be repeated
-// after an error. It also works when ctx has ended.
+// Release gives the lock back. It returns ErrLost if the lock was not held any more. During an outage it retries
+// for 5 s, and it can be repeated after an error. It also works when ctx has ended.
 func (l *Lock) Release(ctx context.Context) error {
 	l.end(context.Canceled)
 	if errors.Is(context.Cause(l.ctx), ErrLost) {
@@ -101,12 +103,20 @@ func (l *Lock) Release(ctx context.Context) error {
 	case <-l.done: // some kinds would be acquired again by a renewal that arrives after the release
 	case <-time.After(time.Second):
 	}
-	held, err := l.free(ctx)
-	if err == nil && !held {
-		err = ErrLost
+	for mayHaveRun := false; ; {
+		held, err := l.free(ctx)
+		if err == nil && !held && !mayHaveRun {
+			return ErrLost
+		}
+		if !isOutage(err) || errors.Is(err, redis.ErrClosed) || !ctxtime.Sleep(ctx, releasePause) {
+			return err
+		}
+		mayHaveRun = mayHaveRun || errors.Is(err, ErrUnknownOutcome)
 	}
-	return err
 }
+
+// releasePause is the time between two attempts of a release.
+const releasePause = 100 * time.Millisecond
 
 // validity is how long a holder relies on a lease, counted from before the request. The margin lets the holder stop
 // before the server gives the lease to another: evald's clock runs up to a tenth fast while it catches up.

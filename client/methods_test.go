@@ -15,7 +15,7 @@ func kinds(c *Client) []any {
 	return []any{c, NewLimiter(c), NewQueue(c, name()), NewStock(c, name()), NewLatch(c, name()), NewBarrier(c, name(), 1, time.Minute),
 		newBoard(c), NewSessions(c, SessionOptions{}), NewCache[string](c, CacheOptions{Group: name(), Sample: 1, Timeout: time.Minute}),
 		NewWriteBehind(c, name(), 0), NewHotItems(c, name(), 10, time.Minute), NewBloom(c, name(), BloomOptions{Capacity: 10, TTL: time.Minute}),
-		NewMutex(c, name(), o), NewMultiMutex(c, name(), []string{"a", "b"}, o), NewRWMutex(c, name(), o), NewFairMutex(c, name(), o),
+		NewMutex(c, name(), o), NewMultiMutex(c, name(), []string{name(), name()}, o), NewRWMutex(c, name(), o), NewFairMutex(c, name(), o),
 		NewReentrantMutex(c, name(), o), NewSemaphore(c, name(), 1, o), NewElection(c, name(), "here", o)}
 }
 

@@ -7,6 +7,7 @@ import (
 	mathrand "math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/evald/evald/internal/base/ctxtime"
@@ -46,12 +47,15 @@ func (m *Redlock) TryLock(ctx context.Context) (*Lock, error) {
 		r, err := c.array(ctx, 3, "lock_acquire", []string{m.key}, token, ms(m.o.TTL))
 		return err == nil && r.int() == 1, err
 	})
+	var freed atomic.Int64 // by earlier attempts of one release
 	l := &Lock{
 		token: token,
 		renew: func(ctx context.Context) (bool, error) { return m.renew(ctx, token) },
 		free: func(ctx context.Context) (bool, error) {
 			n, errs := m.release(ctx, token)
+			n += int(freed.Swap(0))
 			if n < m.quorum() && len(errs) > 0 {
+				freed.Add(int64(n))
 				return false, errors.Join(errs...)
 			}
 			return n >= m.quorum(), nil

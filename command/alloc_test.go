@@ -37,7 +37,7 @@ func TestNoAllocations(t *testing.T) {
 		"SISMEMBER t a", "SISMEMBER i 1", "SISMEMBER bigt a", "SADD t a", "SADD bigt a", "SCARD t", "SMISMEMBER t a b", "SMEMBERS t", "SREM t nobody",
 		"ZSCORE z a", "ZSCORE bigz a", "ZADD z 3 a", "ZADD bigz 3 a", "ZINCRBY z 1 a", "ZRANK z a", "ZRANK bigz a", "ZCARD z", "ZRANGE z 0 -1", "ZRANGE bigz 0 -1 WITHSCORES",
 		"ZRANGEBYSCORE bigz 1 5", "ZCOUNT z 1 5", "ZREVRANK bigz a",
-		"GCRA free 999999 1000000 1", "GCRA free 0 1 60 TOKENS 2", "CL.THROTTLE free 0 1 60 0",
+		"GCRA free 999999 1000000 1", "GCRA free 0 1 60 TOKENS 2", "CL.THROTTLE free 0 1 60 0", "CL.THROTTLE fraction 999999 900000 1",
 		"PFADD sparse a", "PFADD dense a", "PFCOUNT sparse", "PFCOUNT dense",
 		"LINDEX l 1", "LINDEX bigl 1", "LLEN l", "LRANGE l 0 -1", "LRANGE bigl 0 -1", "LSET l 0 z", "LPOS l b",
 		"SORT_RO i DESC LIMIT 0 1", "SORT_RO bigl ALPHA", "BITOP XOR bits s n", "PFCOUNT sparse dense",

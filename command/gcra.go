@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"math"
+	"strconv"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/decimal"
@@ -11,7 +12,8 @@ import (
 // rateLimits declares the commands that do in one step what the function rl_gcra of the pattern library
 // does. All three keep the same number under the key, as a string: the theoretical arrival time of the next
 // unit in unix us. So they can be used on one key. Only rl_gcra adapts to a changed rule: it notes its rule after
-// the number. The commands skip that note, and drop it when they write.
+// the number. The commands skip that note, and drop it when they write. The note of CL.THROTTLE has one number: the ns by
+// which the arrival time was rounded up.
 func rateLimits() []Spec {
 	return []Spec{
 		{Name: "gcra", Arity: -5, Since: "8.8.0", Do: gcra,
@@ -38,12 +40,16 @@ const (
 const (
 	maxGCRA       = 1_000_000_000 // the most tokens of a burst and of a period
 	maxGCRASecond = 315_360_000   // ten years: times in us stay exact in a script's numbers
+
+	// From this interval in us on, all three round it up to whole us, which changes the rate by less than 0.05%. Below it,
+	// each command rounds as its original does.
+	longInterval = 2000
 )
 
-// meter is one limit. Times are in us.
+// meter is one limit. Times are in ns.
 type meter struct {
 	capacity int64 // tokens that may come at once: max_burst + 1
-	interval int64 // time in which one token comes back, rounded up so that never too many are admitted
+	interval int64 // time in which one token comes back
 	tokens   int64 // tokens that the call takes; 0 looks without taking
 }
 
@@ -68,7 +74,7 @@ func gcra(c *Ctx) error {
 	if !(period >= 1 && period <= maxGCRASecond) {
 		return errGCRAPeriod
 	}
-	return take(c, int64(math.Round(period*1e6)), tokens)
+	return take(c, int64(math.Round(period*1e6)), tokens, nearestMicrosecond)
 }
 
 // throttle is CL.THROTTLE key max_burst count period [quantity]; the period is in whole seconds.
@@ -90,11 +96,17 @@ func throttle(c *Ctx) error {
 	if period < 1 || period > maxGCRASecond {
 		return errGCRAPeriod
 	}
-	return take(c, period*1e6, tokens)
+	return take(c, period*1e6, tokens, wholeNanoseconds)
 }
 
+// A rounding returns the ns per token of a period in us.
+type rounding func(period, count int64) int64
+
+func nearestMicrosecond(period, count int64) int64 { return (2*period + count) / (2 * count) * 1000 }
+func wholeNanoseconds(period, count int64) int64   { return period * 1000 / count }
+
 // newMeter reads the arguments that both commands share.
-func newMeter(c *Ctx, period, tokens int64) (m meter, err error) {
+func newMeter(c *Ctx, period, tokens int64, round rounding) (m meter, err error) {
 	burst, err := c.Int(2)
 	if err != nil {
 		return m, err
@@ -111,8 +123,11 @@ func newMeter(c *Ctx, period, tokens int64) (m meter, err error) {
 	case tokens < 0:
 		return m, errGCRATokens
 	}
-	m = meter{capacity: burst + 1, interval: ceilDiv(period, count), tokens: tokens}
-	if m.interval > maxGCRASecond*1e6/m.capacity {
+	m = meter{capacity: burst + 1, interval: ceilDiv(period, count) * 1000, tokens: tokens}
+	if period < longInterval*count {
+		m.interval = round(period, count)
+	}
+	if m.interval > maxGCRASecond*1e9/m.capacity {
 		return m, errGCRADrain
 	}
 	return m, nil
@@ -124,8 +139,8 @@ func newMeter(c *Ctx, period, tokens int64) (m meter, err error) {
 // Retry and reset are in seconds. Retry is -1 if the call is admitted, and if it can never be, because it
 // asks for more than the capacity. Both are rounded up: redis-cell rounds down, so whoever waits for that
 // time is denied again.
-func take(c *Ctx, period, tokens int64) error {
-	m, err := newMeter(c, period, tokens)
+func take(c *Ctx, period, tokens int64, round rounding) error {
+	m, err := newMeter(c, period, tokens, round)
 	if err != nil {
 		return err
 	}
@@ -133,42 +148,57 @@ func take(c *Ctx, period, tokens int64) error {
 	if err != nil {
 		return err
 	}
+	roundedUp := int64(0)
 	if !ok {
-		arrival, ok = notedArrival(c)
+		arrival, roundedUp, ok = notedArrival(c)
 	}
 	now, most := c.KS.NowMicros(), m.capacity*m.interval
 	// No limit stores a time this far ahead, so the key holds some other number.
 	if !ok || arrival > now+2*maxGCRASecond*1e6 {
 		return ErrNotInt
 	}
-	arrival = max(arrival, now)
+	debt := max(0, (max(arrival, now)-now)*1000-roundedUp) // ns until the arrival time
 	limited, retry := int64(0), int64(-1)
 	switch {
 	case m.tokens > m.capacity:
 		limited = 1
-	case arrival+m.tokens*m.interval-most > now:
-		limited, retry = 1, ceilDiv(arrival+m.tokens*m.interval-most-now, 1e6)
+	case debt+m.tokens*m.interval > most:
+		limited, retry = 1, ceilDiv(debt+m.tokens*m.interval-most, 1e9)
 	case m.tokens > 0:
-		arrival += m.tokens * m.interval
-		c.DB.SetInt(c.Args[1], arrival, ceilDiv(arrival, 1000))
+		debt += m.tokens * m.interval
+		storeArrival(c, now, debt)
 		c.Notify(engine.EventString, "set", c.Args[1])
 		c.Notify(engine.EventGeneric, "expire", c.Args[1])
 	}
 	c.Reply.Array(5)
 	c.Reply.Int(limited)
 	c.Reply.Int(m.capacity)
-	c.Reply.Int(max(0, (now+most-arrival)/m.interval))
+	c.Reply.Int(max(0, (most-debt)/m.interval))
 	c.Reply.Int(retry)
-	c.Reply.Int(ceilDiv(arrival-now, 1e6))
+	c.Reply.Int(ceilDiv(debt, 1e9))
 	return nil
 }
 
-// notedArrival reads the number before the note of rl_gcra, which begins with a zero byte.
-func notedArrival(c *Ctx) (int64, bool) {
+// storeArrival stores the time that is debt ns after now, in us.
+func storeArrival(c *Ctx, now, debt int64) {
+	arrival := now + ceilDiv(debt, 1000)
+	if debt%1000 == 0 {
+		c.DB.SetInt(c.Args[1], arrival, ceilDiv(arrival, 1000))
+		return
+	}
+	value := append(strconv.AppendInt(c.scratch[:0], arrival, 10), 0)
+	c.DB.SetText(c.Args[1], strconv.AppendInt(value, 1000-debt%1000, 10), ceilDiv(arrival, 1000))
+}
+
+// notedArrival reads the number before a note, which begins with a zero byte, and the ns in a note of storeArrival.
+func notedArrival(c *Ctx) (arrival, roundedUp int64, ok bool) {
 	value, _, _ := c.DB.StringForUpdate(c.Args[1], nil)
-	number, _, noted := bytes.Cut(value, []byte{0})
-	arrival, ok := decimal.ParseInt(number)
-	return arrival, noted && ok
+	number, note, noted := bytes.Cut(value, []byte{0})
+	if ns, ok := decimal.ParseInt(note); ok && ns > 0 && ns < 1000 {
+		roundedUp = ns
+	}
+	arrival, ok = decimal.ParseInt(number)
+	return arrival, roundedUp, noted && ok
 }
 
 // ceilDiv divides and rounds up; a is not negative, b positive.

@@ -46,7 +46,7 @@ func TestBundledLocksAreNotEvicted(t *testing.T) {
 			t.Fatalf("%s: %s", call, got)
 		}
 	}
-	w.do("DEL report-fenced_set{report}") // the user's data
+	w.do("DEL fenced-fenced_set{report}") // the user's data
 	// Earlier releases stored plain keys.
 	w.do("MSET lock:{old}:fence 5 fence:{old} 5 fair:{old}:seq 5 leader:{old}:epoch 5")
 	w.do("SET lock:{old} token EX 1000")

@@ -13,7 +13,7 @@
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_mfill 2 cache:{cat}:1 cache:{cat}:2 load-1 60000 0 0 one 0 two 0
+-- @example FCALL cache_mfill 2 cache:{cat}:many:1 cache:{cat}:many:2 load-1 60000 0 0 one 0 two 0
 -- include: cache/shared/entry.lua
 
 local owner, ttl, stale, delta = ARGV[1], whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS), whole(ARGV[4], 0, MAX_MS)

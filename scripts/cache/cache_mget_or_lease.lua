@@ -13,7 +13,7 @@
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_mget_or_lease 2 cache:{cat}:1 cache:{cat}:2 load-1 5000
+-- @example FCALL cache_mget_or_lease 2 cache:{cat}:many:1 cache:{cat}:many:2 load-1 5000
 -- include: cache/shared/entry.lua
 
 local owner, lease = ARGV[1], whole(ARGV[2], 1, MAX_MS)

@@ -8,7 +8,7 @@
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_tag_bump 1 tag:{shop}:prices 60000
+-- @example FCALL cache_tag_bump 1 cache:{shop}:tag:prices 60000
 -- include: lock/shared/mutex.lua cache/shared/tags.lua
 
 local keep = whole(ARGV[1], 1, MAX_MS)

@@ -10,7 +10,7 @@
 -- @complexity O(t) with t tags
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO cache_tag_get 2 page:{shop}:17 tag:{shop}:prices
+-- @example FCALL_RO cache_tag_get 2 cache:{shop}:entry:17 cache:{shop}:tag:prices
 -- include: cache/shared/tags.lua
 
 local bad = needs_keys(KEYS, 2, 101, 'entry, then 1 to 100 tags')

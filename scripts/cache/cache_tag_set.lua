@@ -12,7 +12,7 @@
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_tag_set 2 page:{shop}:17 tag:{shop}:prices value 60000
+-- @example FCALL cache_tag_set 2 cache:{shop}:entry:17 cache:{shop}:tag:prices value 60000
 -- include: lock/shared/mutex.lua cache/shared/tags.lua
 
 local entry, value, ttl = KEYS[1], ARGV[1], whole(ARGV[2], 1, MAX_MS)

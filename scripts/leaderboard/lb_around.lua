@@ -18,7 +18,7 @@
 -- @complexity O(log N + rows) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_around 2 lb:{chess} lb:{chess}:info ann 5 5
+-- @example FCALL_RO lb_around 2 lb:{chess}:all lb:{chess}:all:info ann 5 5
 -- include: leaderboard/shared/board.lua
 
 local member, before, after, fill = ARGV[1], whole(ARGV[2], 0, 500), whole(ARGV[3], 0, 499), whole(ARGV[4] or 1, 0, 1)

@@ -10,7 +10,7 @@
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.6.0
--- @example FCALL_RO lb_beats 2 lb:{chess} lb:{chess}:info ann
+-- @example FCALL_RO lb_beats 2 lb:{chess}:all lb:{chess}:all:info ann
 -- include: leaderboard/shared/board.lua
 
 local member = ARGV[1]

@@ -16,7 +16,7 @@
 -- @complexity O(log N + limit) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_by_score 2 lb:{chess} lb:{chess}:info 1000 inf 10
+-- @example FCALL_RO lb_by_score 2 lb:{chess}:all lb:{chess}:all:info 1000 inf 10
 -- include: leaderboard/shared/board.lua
 
 local min, max, limit = score_of_text(ARGV[1]), score_of_text(ARGV[2]), whole(ARGV[3], 1, MAX_BATCH)

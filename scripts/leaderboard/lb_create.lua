@@ -7,21 +7,23 @@
 -- @arg [order=desc] (desc|asc) desc: the highest score has rank 1
 -- @arg [ranks=ordinal] (ordinal|competition|dense) scores 9 7 7 5 have ranks 1234, 1224 or 1223
 -- @arg [ties=name] (name|first) tie-break for equal scores: by member name, or by which reached the score first
--- @arg [cap=0] (count) maximum members, 0 = unlimited; the lowest-ranked are removed, up to 100 per call
+-- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so with incr use lb_trim instead
 -- @arg [expire_at=0] (ms) Unix time at which the board expires; 0 = never
--- @reply made (bool) false: it already existed, and now has these options
+-- @arg [replace=1] (bool) false: an existing board keeps its options, and a plain sorted set its TTL unless expire_at is set
+-- @reply made (bool) false: it already existed
 -- @error CONFLICT a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use
--- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
--- @change and dense ranks can change only while the board is empty.
+-- @change cap applies from the next score, and removes up to 100 members per call. expire_at applies at once. Ordinal and competition
+-- @change ranks can replace each other. Order, ties and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
 -- include: shared/clock.lua leaderboard/shared/write.lua
 
 local order, ranks, ties = ARGV[1] or 'desc', ARGV[2] or 'ordinal', ARGV[3] or 'name'
 local cap, expire_at = whole(ARGV[4] or 0, 0, 1000000000), whole(ARGV[5] or 0, 0, MAX_INT)
-local bad = needs(order == 'desc' or order == 'asc', 'order must be desc or asc')
+local replace = whole(ARGV[6] or 1, 0, 1)
+local bad = needs(order == 'desc' or order == 'asc', 'order must be desc or asc') or needs(replace, 'replace must be 0 or 1')
   or needs(ranks == 'ordinal' or ranks == 'competition' or ranks == 'dense', 'ranks must be ordinal, competition or dense')
   or needs(ties == 'name' or ties == 'first', 'ties must be name or first')
   or needs(cap, 'cap must be a whole number from 0 to 1000000000')
@@ -31,6 +33,7 @@ if bad then return bad end
 
 local b = {z = KEYS[1], info = KEYS[2], scores = KEYS[3]}
 local old = redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'parts')
+if old[1] and replace == 0 then return 0 end
 local parts = old[4] or find_parts(b.z, old[1])
 if parts then attach_parts(b, parts) end
 if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
@@ -41,7 +44,7 @@ if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
     return redis.error_reply('CONFLICT the board has members and other options: '
       .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
-  if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
+  if (parts or replace == 0) and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
 elseif b.scores and redis.call('ZCARD', b.scores) > 0 and old[2] ~= 'dense' then
   return redis.error_reply('CONFLICT ' .. b.scores .. ' is in use, perhaps by another board')
 end

@@ -12,8 +12,8 @@
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.3.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
--- @example FCALL_RO lb_inspect 2 lb:{chess} lb:{chess}:info
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
+-- @example FCALL_RO lb_inspect 2 lb:{chess}:all lb:{chess}:all:info
 
 local o = redis.call('HMGET', KEYS[2], 'order', 'ranks', 'ties')
 if not o[1] then

@@ -19,6 +19,20 @@ local function defined(score)
   return score == score and score ~= 0 and score or 0
 end
 
+-- begins_board tells whether a board's keys seem to begin at keys[at].
+local function begins_board(keys, at)
+  return keys[at + 1] == keys[at] .. ':info' or redis.call('TYPE', keys[at + 1]).ok == 'hash'
+end
+
+-- size_of_missing returns the number of keys of a source that was never made, and so does not say if its ranks are dense.
+-- left counts the sources from this one on. If only some of them are dense, the start of the next one decides.
+local function size_of_missing(keys, at, left, default)
+  local dense = #keys - at + 1 - 2 * left
+  if dense <= 0 then return 2 end
+  if dense >= left then return 3 end
+  return begins_board(keys, at + 2) and 2 or begins_board(keys, at + 3) and 3 or default
+end
+
 local aggregate, weights = ARGV[1], {}
 local bad = needs(distinct(KEYS), 'a key is named twice')
   or needs(aggregate == 'sum' or aggregate == 'min' or aggregate == 'max', 'aggregate must be sum, min or max')
@@ -33,8 +47,9 @@ if not dest then return size end
 local at, sources, plain, total = size + 1, {}, not dest.scores and not dest.first, 0
 board_total(dest)
 while at <= #KEYS do
-  local b, n = open_board(KEYS, at, false, dest)
+  local b, n = open_board(KEYS, at)
   if not b then return n end
+  if not b.ranks then n = size_of_missing(KEYS, at, #weights - #sources, size) end
   sources[#sources + 1], at, total = b, at + n, total + board_total(b)
   plain = plain and not b.first and not b.meta
 end

@@ -15,7 +15,7 @@
 -- @complexity O(log N + count) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_page 2 lb:{chess} lb:{chess}:info 0 10
+-- @example FCALL_RO lb_page 2 lb:{chess}:all lb:{chess}:all:info 0 10
 -- include: leaderboard/shared/board.lua
 
 local offset, count = whole(ARGV[1], 0, MAX_INT - 1000), whole(ARGV[2], 1, MAX_BATCH)

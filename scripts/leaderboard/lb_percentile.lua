@@ -12,7 +12,7 @@
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_percentile 2 lb:{chess} lb:{chess}:info 1500
+-- @example FCALL_RO lb_percentile 2 lb:{chess}:all lb:{chess}:all:info 1500
 -- include: leaderboard/shared/board.lua
 
 local score = score_of_text(ARGV[1])

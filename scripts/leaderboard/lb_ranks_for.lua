@@ -11,7 +11,7 @@
 -- @complexity O(n log N) with n names and N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_ranks_for 2 lb:{chess} lb:{chess}:info ann bob
+-- @example FCALL_RO lb_ranks_for 2 lb:{chess}:all lb:{chess}:all:info ann bob
 -- include: leaderboard/shared/board.lua
 
 local bad = needs(#ARGV <= MAX_BATCH, 'members: 1 to 1000')

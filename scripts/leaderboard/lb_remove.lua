@@ -10,8 +10,8 @@
 -- @complexity O(n log N) with n names and N members
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_remove 2 lb:{chess} lb:{chess}:info ann
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_remove 2 lb:{chess}:all lb:{chess}:all:info ann
 -- include: leaderboard/shared/write.lua
 
 local bad = needs(#ARGV <= MAX_BATCH, 'members: 1 to 1000')

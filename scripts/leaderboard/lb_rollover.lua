@@ -12,8 +12,8 @@
 -- @complexity O(1), with top O(top log top)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_rollover 4 lb:{chess} lb:{chess}:info lb:{chess}:2026 lb:{chess}:2026:info 86400000
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_rollover 4 lb:{chess}:all lb:{chess}:all:info lb:{chess}:2026 lb:{chess}:2026:info 86400000
 -- include: shared/clock.lua lock/shared/mutex.lua leaderboard/shared/write.lua
 
 local expire, top = whole(ARGV[1], 0, MAX_MS), whole(ARGV[2] or 0, 0, MAX_BATCH)

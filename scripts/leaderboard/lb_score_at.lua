@@ -10,7 +10,7 @@
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_score_at 2 lb:{chess} lb:{chess}:info 9000
+-- @example FCALL_RO lb_score_at 2 lb:{chess}:all lb:{chess}:all:info 9000
 -- include: leaderboard/shared/board.lua
 
 local bp = whole(ARGV[1], 0, 10000)

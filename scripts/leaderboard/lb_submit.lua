@@ -17,8 +17,8 @@
 -- @complexity O(log N) with N members
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_submit 2 lb:{chess} lb:{chess}:info ann 1500
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_submit 2 lb:{chess}:all lb:{chess}:all:info ann 1500
 -- include: leaderboard/shared/write.lua
 
 local member, score, op, meta = ARGV[1], score_of_text(ARGV[2]), ARGV[3] or 'best', ARGV[4]

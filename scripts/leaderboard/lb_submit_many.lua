@@ -20,18 +20,23 @@ local op, at, boards = ARGV[1], 1, {}
 local bad = needs_keys(KEYS, 2, MAX_BATCH, 'those of each board') or needs(distinct(KEYS), 'a key is named twice') or needs_op(op)
   or needs(#ARGV > 1 and (#ARGV - 1) % 3 == 0 and (#ARGV - 1) / 3 <= MAX_BATCH, 'scores: up to 1000 of board member score')
 if bad then return bad end
+local rows = {}
+for i = 2, #ARGV, 3 do -- before NOBOARD, on which clients make the board
+  local row = {ARGV[i], ARGV[i + 1], score_of_text(ARGV[i + 2])}
+  bad = needs_text(row[2], 'member') or needs_score(row[3], 'score')
+    or needs(op ~= 'incr' or row[3] - row[3] == 0, 'an increment must be finite')
+  if bad then return bad end
+  rows[#rows + 1] = row
+end
 while at <= #KEYS do
   local b, size = open_board(KEYS, at, true)
   if not b then return size end
   boards[#boards + 1], at = b, at + size
 end
-local rows = {}
-for i = 2, #ARGV, 3 do
-  local row = {boards[whole(ARGV[i], 1, #boards)], ARGV[i + 1], score_of_text(ARGV[i + 2])}
-  bad = needs(row[1], 'a board must be a number from 1 to how many there are') or needs_text(row[2], 'member')
-    or needs_score(row[3], 'score') or needs(op ~= 'incr' or row[3] - row[3] == 0, 'an increment must be finite')
+for i = 1, #rows do
+  rows[i][1] = boards[whole(rows[i][1], 1, #boards)]
+  bad = needs(rows[i][1], 'a board must be a number from 1 to how many there are')
   if bad then return bad end
-  rows[#rows + 1] = row
 end
 
 for i = 1, #boards do limits(boards[i]) end

@@ -14,7 +14,7 @@
 -- @complexity O(log N + count) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_top 2 lb:{chess} lb:{chess}:info 10
+-- @example FCALL_RO lb_top 2 lb:{chess}:all lb:{chess}:all:info 10
 -- include: leaderboard/shared/board.lua
 
 local count = whole(ARGV[1] or 10, 1, MAX_BATCH)

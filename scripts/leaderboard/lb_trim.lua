@@ -13,8 +13,8 @@
 -- @complexity O(limit log N) with N members
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_trim 2 lb:{chess} lb:{chess}:info 1000 100
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_trim 2 lb:{chess}:all lb:{chess}:all:info 1000 100
 -- include: leaderboard/shared/write.lua
 
 local keep, limit, bound = whole(ARGV[1], -1, MAX_INT), whole(ARGV[2], 1, MAX_BATCH), ARGV[3] and score_of_text(ARGV[3])

@@ -16,7 +16,7 @@
 -- @complexity O(log N) with N waiters
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:q fair:{gpu}:a fair:{gpu}:s w1 10000 3000
+-- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1 10000 3000
 -- include: shared/args.lua shared/clock.lua shared/expiry.lua lock/shared/mutex.lua lock/shared/fairlock.lua
 
 local lock, queue, alive, seq, id = KEYS[1], KEYS[2], KEYS[3], KEYS[4], ARGV[1]

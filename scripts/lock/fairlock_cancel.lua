@@ -9,7 +9,7 @@
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:q fair:{gpu}:a w1
+-- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive w1
 -- include: shared/args.lua shared/clock.lua
 
 local queue, alive, id = KEYS[2], KEYS[3], ARGV[1]

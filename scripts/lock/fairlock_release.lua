@@ -11,7 +11,7 @@
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:q fair:{gpu}:a fair:{gpu}:s w1
+-- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/fairlock.lua
 
 local lock, queue, alive, id = KEYS[1], KEYS[2], KEYS[3], ARGV[1]

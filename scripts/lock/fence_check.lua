@@ -8,7 +8,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fence_check 1 mark:{report} 34
+-- @example FCALL fence_check 1 fence:{report} 34
 -- include: shared/args.lua lock/shared/fence.lua
 
 local fence = whole(ARGV[1], 1, MAX_INT)

@@ -12,7 +12,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fenced_set 2 mark:{report} report:{report} 34 done 60000
+-- @example FCALL fenced_set 2 fence:{report} fenced:{report} 34 done 60000
 -- include: shared/args.lua lock/shared/fence.lua
 
 local fence, value, ttl = whole(ARGV[1], 1, MAX_INT), ARGV[2], whole(ARGV[3], 1, MAX_MS)

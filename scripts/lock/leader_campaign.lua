@@ -15,7 +15,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL leader_campaign 2 leader:{cron} epoch:{cron} node-1 10000 10.0.0.1:80
+-- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
 -- include: shared/args.lua lock/shared/mutex.lua
 
 local leader, epoch, id, ttl, meta = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS), ARGV[3]

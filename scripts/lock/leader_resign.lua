@@ -8,7 +8,7 @@
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL leader_resign 2 leader:{cron} epoch:{cron} node-1
+-- @example FCALL leader_resign 2 leader:{cron} leader:{cron}:epoch node-1
 -- include: shared/args.lua
 
 local leader, id = KEYS[1], ARGV[1]

@@ -12,7 +12,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lock_force 2 lock:{report} fence:{report} 77aa01 10000
+-- @example FCALL lock_force 2 lock:{report} lock:{report}:fence 77aa01 10000
 -- include: shared/args.lua lock/shared/mutex.lua
 
 local lock, fence, token, ttl = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS)

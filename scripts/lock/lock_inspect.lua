@@ -10,7 +10,7 @@
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lock_inspect 2 lock:{report} fence:{report}
+-- @example FCALL_RO lock_inspect 2 lock:{report} lock:{report}:fence
 -- include: shared/args.lua
 
 

@@ -15,7 +15,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rlock_acquire 3 rlock:{job} chan:{job} latch:{job}:w1 w1 10000 req-1 60000
+-- @example FCALL rlock_acquire 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 10000 req-1 60000
 -- include: shared/args.lua lock/shared/mutex.lua lock/shared/latch.lua
 
 local lock, latch, owner, ttl = KEYS[1], KEYS[3], ARGV[1], whole(ARGV[2], 1, MAX_MS)

@@ -12,7 +12,7 @@
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rlock_release 3 rlock:{job} chan:{job} latch:{job}:w1 w1 req-2 60000
+-- @example FCALL rlock_release 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 req-2 60000
 -- include: shared/args.lua lock/shared/mutex.lua lock/shared/latch.lua
 
 local lock, channel, latch, owner = KEYS[1], KEYS[2], KEYS[3], ARGV[1]

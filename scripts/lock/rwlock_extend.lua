@@ -13,7 +13,7 @@
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rwlock_extend 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 10000 read
+-- @example FCALL rwlock_extend 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000 read
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/rwlock.lua
 
 local readers, writer, id, ttl, mode = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS), ARGV[3]

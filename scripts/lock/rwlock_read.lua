@@ -13,7 +13,7 @@
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rwlock_read 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 10000
+-- @example FCALL rwlock_read 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000
 -- include: shared/args.lua shared/clock.lua lock/shared/rwlock.lua
 
 local readers, writer, waiting, id, ttl = KEYS[1], KEYS[2], KEYS[3], ARGV[1], whole(ARGV[2], 1, MAX_MS)

@@ -11,7 +11,7 @@
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rwlock_release 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 read
+-- @example FCALL rwlock_release 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 read
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/rwlock.lua
 
 local readers, writer, id, mode = KEYS[1], KEYS[2], ARGV[1], ARGV[2]

@@ -14,7 +14,7 @@
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rwlock_write 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q w1 10000 500
+-- @example FCALL rwlock_write 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting w1 10000 500
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/rwlock.lua
 
 local readers, writer, waiting = KEYS[1], KEYS[2], KEYS[3]

@@ -14,7 +14,7 @@
 -- @complexity O(log N) with N holders; with weights O(N) for next_free
 -- @flags none
 -- @since 0.1.0
--- @example FCALL sem_acquire 1 sem:{db} w1 5 1 10000
+-- @example FCALL sem_acquire 2 sem:{db} sem:{db}:weights w1 5 1 10000
 -- include: shared/args.lua shared/clock.lua lock/shared/holders.lua
 
 local holders, weights, id, max = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, 1000000)

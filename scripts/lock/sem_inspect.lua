@@ -9,7 +9,7 @@
 -- @complexity O(log N) with N holders
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO sem_inspect 1 sem:{db}
+-- @example FCALL_RO sem_inspect 2 sem:{db} sem:{db}:weights
 -- include: shared/args.lua shared/clock.lua lock/shared/holders.lua
 
 local holders, weights = KEYS[1], KEYS[2]

@@ -11,7 +11,7 @@
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_refresh 1 sem:{db} w1 10000
+-- @example FCALL sem_refresh 2 sem:{db} sem:{db}:weights w1 10000
 -- include: shared/args.lua shared/protect.lua shared/clock.lua shared/expiry.lua
 
 local holders, weights, id, lease = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS)

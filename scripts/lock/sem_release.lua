@@ -8,7 +8,7 @@
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_release 1 sem:{db} w1
+-- @example FCALL sem_release 2 sem:{db} sem:{db}:weights w1
 -- include: shared/args.lua shared/clock.lua lock/shared/holders.lua
 
 local holders, weights, id = KEYS[1], KEYS[2], ARGV[1]

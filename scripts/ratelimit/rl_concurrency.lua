@@ -15,7 +15,7 @@
 -- @complexity O(log N) with N calls in progress
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_concurrency 1 rl:{export} req-1 10 30000
+-- @example FCALL rl_concurrency 1 rl:{export}:calls req-1 10 30000
 -- include: shared/args.lua shared/clock.lua lock/shared/holders.lua ratelimit/shared/reply.lua
 
 local holders, id, max = KEYS[1], ARGV[1], whole(ARGV[2], 1, 1000000)

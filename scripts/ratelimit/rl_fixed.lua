@@ -17,7 +17,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_fixed 1 rl:{user:7}:fixed 100 60000 1
+-- @example FCALL rl_fixed 1 rl:{user:1} 100 60000 1
 -- include: ratelimit/shared/fixed.lua ratelimit/shared/consume.lua
 
 local cost = whole(ARGV[3], 0, MAX_LIMIT)

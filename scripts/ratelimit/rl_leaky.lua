@@ -14,7 +14,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_leaky 1 rl:{smtp} 10 1000 5000 1
+-- @example FCALL rl_leaky 1 rl:{smtp}:queue 10 1000 5000 1
 -- include: shared/args.lua shared/clock.lua ratelimit/shared/reply.lua ratelimit/shared/meter.lua
 
 local rate, period = whole(ARGV[1], 1, MAX_LIMIT), whole(ARGV[2], 1, MAX_MS)
@@ -23,7 +23,7 @@ local bad = needs_limit(rate, 'rate') or needs_ms(period, 'period')
   or needs(max_delay, 'max_delay must be a whole number of milliseconds from 0 to 315360000000') or needs_cost(cost)
   or needs(rate <= period * 1000, 'rate must not exceed one per microsecond of the period')
 if bad then return bad end
-local unit = math.ceil(period * 1000 / rate)
+local unit = unit_of(rate, period)
 bad = needs(unit * cost <= MAX_MS * 1000, 'the call would take more than ten years')
 if bad then return bad end
 

@@ -15,7 +15,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_penalty 2 strikes:{ip:10.0.0.1} block:{ip:10.0.0.1} 5 900000 1000 3600000
+-- @example FCALL rl_penalty 2 rl:{10.0.0.1}:strikes rl:{10.0.0.1}:block 5 900000 1000 3600000
 -- include: shared/args.lua shared/clock.lua shared/note.lua ratelimit/shared/reply.lua
 
 local strikes, block = KEYS[1], KEYS[2]

@@ -19,7 +19,7 @@
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_reserve 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1500 100000 1000 600 60000
+-- @example FCALL rl_reserve 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1500 100000 1000 600 60000
 -- include: shared/clock.lua ratelimit/shared/reserve.lua
 
 local bucket, holds, costs, id, cost = KEYS[1], KEYS[2], KEYS[3], ARGV[1], whole(ARGV[2], 0, MAX_LIMIT)

@@ -16,7 +16,7 @@
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rl_settle 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1200 100000 1000 600
+-- @example FCALL rl_settle 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1200 100000 1000 600
 -- include: shared/clock.lua ratelimit/shared/reserve.lua
 
 local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil

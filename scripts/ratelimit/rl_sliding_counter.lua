@@ -16,7 +16,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_sliding_counter 1 rl:{user:7}:counter 100 60000 1
+-- @example FCALL rl_sliding_counter 1 rl:{user:2} 100 60000 1
 -- include: ratelimit/shared/sliding_counter.lua ratelimit/shared/consume.lua
 
 local cost = whole(ARGV[3], 0, MAX_LIMIT)

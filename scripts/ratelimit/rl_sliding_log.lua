@@ -16,7 +16,7 @@
 -- @complexity O(log N + cost) with N units in the log
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_sliding_log 1 rl:{user:7}:log 100 60000 1
+-- @example FCALL rl_sliding_log 1 rl:{user:3} 100 60000 1
 -- include: ratelimit/shared/sliding_log.lua ratelimit/shared/consume.lua
 
 local cost = whole(ARGV[3], 0, MAX_BATCH)

@@ -17,7 +17,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_token_bucket 1 rl:{user:7}:bucket 100 10 1000 1
+-- @example FCALL rl_token_bucket 1 rl:{user:4} 100 10 1000 1
 -- include: ratelimit/shared/token_bucket.lua ratelimit/shared/consume.lua
 
 local cost = whole(ARGV[4], 0, MAX_LIMIT)

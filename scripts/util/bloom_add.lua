@@ -13,7 +13,7 @@
 -- @complexity O(n) with n ids times hashes
 -- @flags none
 -- @since 0.1.0
--- @example FCALL bloom_add 2 seen:{clicks}:a seen:{clicks}:b 100000 7 3600000 click-1 click-2
+-- @example FCALL bloom_add 2 bloom:{clicks}:a bloom:{clicks}:b 100000 7 3600000 click-1 click-2
 -- include: shared/clock.lua util/shared/bloom.lua
 
 local current, previous, ttl = KEYS[1], KEYS[2], whole(ARGV[3], 1, MAX_MS / 2)

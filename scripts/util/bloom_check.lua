@@ -11,7 +11,7 @@
 -- @complexity O(n) with n ids times hashes
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO bloom_check 2 seen:{clicks}:a seen:{clicks}:b 100000 7 click-1 click-2
+-- @example FCALL_RO bloom_check 2 bloom:{clicks}:a bloom:{clicks}:b 100000 7 click-1 click-2
 -- include: util/shared/bloom.lua
 
 local f, bad = parse_filter(ARGV, 3)

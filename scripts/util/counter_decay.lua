@@ -9,7 +9,7 @@
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL counter_decay 1 hot:{video7} 1 60000
+-- @example FCALL counter_decay 1 decay:{video7} 1 60000
 -- include: shared/args.lua shared/clock.lua
 
 local counter, by, half = KEYS[1], tonumber(ARGV[1]), whole(ARGV[2], 1, MAX_MS)

@@ -13,7 +13,7 @@
 -- @complexity O(log N) with N items kept
 -- @flags none
 -- @since 0.1.0
--- @example FCALL hot_hit 2 hot:{keys} hot:{keys}:e user:7 1 100 60000
+-- @example FCALL hot_hit 2 hot:{keys} hot:{keys}:errors user:7 1 100 60000
 -- include: shared/args.lua
 
 local counts, errors, item, weight = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 0, 1000000000)

@@ -10,7 +10,7 @@
 -- @complexity O(log N + n) with N items kept
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO hot_top 2 hot:{keys} hot:{keys}:e 10
+-- @example FCALL_RO hot_top 2 hot:{keys} hot:{keys}:errors 10
 -- include: shared/args.lua
 
 local n = whole(ARGV[1], 1, MAX_BATCH)

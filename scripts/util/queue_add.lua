@@ -18,7 +18,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.3.0
--- @example FCALL queue_add 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
+-- @example FCALL queue_add 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 0 0 5 payload
 -- include: util/shared/queue.lua
 
 local replace_dead = whole(ARGV[6] or 0, 0, 1)

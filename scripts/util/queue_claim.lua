@@ -16,7 +16,7 @@
 -- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use queue_lease.
--- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+-- @example FCALL queue_claim 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 -- include: util/shared/queue.lua
 
 return claim(open_queue(KEYS), ARGV, now_ms())

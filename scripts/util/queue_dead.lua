@@ -15,7 +15,7 @@
 -- @complexity O(log N + n) with N dead jobs
 -- @flags no-writes
 -- @since 0.4.0
--- @example FCALL_RO queue_dead 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 0 100
+-- @example FCALL_RO queue_dead 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 0 100
 -- include: util/shared/queue.lua
 
 local offset, n = whole(ARGV[1], 0, 1000000000), whole(ARGV[2], 1, 100)

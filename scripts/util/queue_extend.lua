@@ -15,7 +15,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_extend 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 30000
+-- @example FCALL queue_extend 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 30000
 -- include: util/shared/queue.lua
 
 local id, try, lease = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 1, MAX_MS)

@@ -14,7 +14,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags no-writes
 -- @since 0.4.0
--- @example FCALL_RO queue_inspect 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x
+-- @example FCALL_RO queue_inspect 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead
 -- include: util/shared/queue.lua
 
 local q, now = open_queue(KEYS), now_ms()

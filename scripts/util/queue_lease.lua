@@ -16,7 +16,7 @@
 -- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
 -- @flags allow-oom
 -- @since 0.3.0
--- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+-- @example FCALL queue_lease 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 -- include: util/shared/queue.lua
 
 local q, now = open_queue(KEYS), now_us()

@@ -17,7 +17,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
+-- @example FCALL queue_nack 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 1000
 -- include: util/shared/queue.lua
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)

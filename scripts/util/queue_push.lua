@@ -17,7 +17,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @deprecated Use queue_add.
--- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
+-- @example FCALL queue_push 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 0 0 5 payload
 -- include: util/shared/queue.lua
 
 local outcome = push(KEYS, ARGV)

@@ -12,7 +12,7 @@
 -- @complexity O(n log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
+-- @example FCALL queue_reap 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 100
 -- include: util/shared/queue.lua
 
 local n = whole(ARGV[1], 1, 100)

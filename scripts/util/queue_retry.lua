@@ -13,7 +13,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.4.0
--- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
+-- @example FCALL queue_retry 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 5
 -- include: util/shared/queue.lua
 
 local id, more = ARGV[1], whole(ARGV[2], 1, 1000)

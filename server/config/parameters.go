@@ -184,7 +184,7 @@ func scripts(v *Values) []Parameter {
 func operation(v *Values, ks *engine.Keyspace) []Parameter {
 	return []Parameter{
 		{Name: "databases", Default: "16", Value: Int{To: new(int), Min: 1, Max: 255}, Mode: Immutable,
-			Summary: "The number of databases."},
+			Summary: "The number of databases, at most 255."},
 		{Name: "dir", PerNode: true, Default: ".", Value: Text{&v.Dir}, Mode: Protected,
 			Summary: "The data and working directory. CONFIG SET changes where SAVE writes; it does not move the store."},
 		{Name: "appendfsync", Default: "always", Value: Enum{&v.AppendFsync, []string{"everysec", "always", "no"}},

@@ -98,7 +98,7 @@ func TestInstall(t *testing.T) {
 	const module = "github.com/evald/evald"
 	for name, args := range map[string][]string{
 		"checkout": {"mod", "edit", "-require", module + "@v0.0.0", "-replace", module + "=" + repo},
-		"git":      {"get", module + "@" + strings.TrimSpace(command(t, repo, nil, "git", "rev-parse", "HEAD"))},
+		"git":      {"get", module + "/client@" + strings.TrimSpace(command(t, repo, nil, "git", "rev-parse", "HEAD"))},
 	} {
 		t.Run("go "+name, func(t *testing.T) {
 			dir, addr := t.TempDir(), proctest.Start(t, proctest.Build(t))

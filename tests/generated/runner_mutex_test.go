@@ -18,6 +18,8 @@ func mutexOperations() map[string]operation {
 			}
 			return client.NewMutex(a.Client, o.Name, client.LockOptions{}), nil
 		}),
+		"mutex.acquire": op(func(ctx context.Context, m *client.Mutex, _ struct{}) (any, error) { return m.TryLock(ctx) }),
+		"lock.release":  op(func(ctx context.Context, l *client.Lock, _ struct{}) (any, error) { return nil, l.Release(ctx) }),
 		// cycle acquires and releases the lock, and returns its fence.
 		"mutex.cycle": op(func(ctx context.Context, m *client.Mutex, _ struct{}) (any, error) {
 			l, err := m.TryLock(ctx)

@@ -8,6 +8,7 @@ package generated
 //	app = connect {"address": "$down"} makes one for a port that refuses connections; "$silent" accepts and never replies
 //	app = connect {"address": "$slow"} reaches the server through a proxy that passes 125 calls a second
 //	app = connect {"address": "$hangup"} makes one for a proxy without a server, which closes every connection
+//	app = connect {"address": "$rival"} before each of its lb_create, a rival makes lb:{g}:raced with competition ranks and a cap of 100
 //	app = connect {"pool": 10}        limits the driver to so many requests at once; "driverTimeout" sets its own timeout in ms
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
 //	login.take {"id": "7"} => {"allowed": true}
@@ -144,6 +145,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
 				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
 				p.results["slow"] = slowServer(t, rdb.Options().Addr)
+				p.results["rival"] = rivalServer(t, rdb)
 				p.results["server"], p.results["hangup"] = rdb.Options().Addr, hangupServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
 				p.must("CONFIG", "SET", "maxmemory", "0")
@@ -185,12 +187,31 @@ func hangupServer(t *testing.T) string {
 
 // slowServer returns the address of a proxy that passes one FCALL every 8 ms, of all its connections together.
 func slowServer(t *testing.T, addr string) string {
+	turns := time.Tick(testwait.Workload(8 * time.Millisecond))
+	return lineProxy(t, addr, func(line []byte) {
+		if bytes.EqualFold(line, []byte("FCALL\r\n")) {
+			<-turns
+		}
+	})
+}
+
+// rivalServer returns the address of a proxy whose clients lose the race to make a board.
+func rivalServer(t *testing.T, rdb *redis.Client) string {
+	return lineProxy(t, rdb.Options().Addr, func(line []byte) {
+		if bytes.HasPrefix(line, []byte("lb_create")) {
+			rdb.FCall(t.Context(), "lb_create", []string{"lb:{g}:raced", "lb:{g}:raced:info"}, "desc", "competition", "name", 100)
+		}
+	})
+}
+
+// lineProxy returns the address of a proxy that calls before with each line of a request.
+func lineProxy(t *testing.T, addr string, before func(line []byte)) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	turns, ctx := time.Tick(testwait.Workload(8*time.Millisecond)), t.Context()
+	ctx := t.Context()
 	forward := func(to, from net.Conn) {
 		defer to.Close()
 		for lines := bufio.NewReader(from); ctx.Err() == nil; {
@@ -198,9 +219,7 @@ func slowServer(t *testing.T, addr string) string {
 			if err != nil {
 				return
 			}
-			if bytes.EqualFold(line, []byte("FCALL\r\n")) {
-				<-turns
-			}
+			before(line)
 			to.Write(line)
 		}
 	}

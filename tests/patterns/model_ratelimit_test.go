@@ -147,17 +147,24 @@ func (b *bucketModel) params() (string, [3]int64, int64) {
 	return "token_bucket", [3]int64{b.capacity, b.refill, b.interval}, b.capacity
 }
 
-// gcraModel drains a level of debt (us): each unit adds the emission interval.
-type gcraModel struct{ burst, count, period, empty int64 }
+// gcraModel drains a level of debt: each unit adds the emission interval. Both are in ticks, and level is the debt at the time at (us).
+type gcraModel struct{ burst, count, period, level, at int64 }
 
-func (g *gcraModel) unit() int64          { return (g.period*1000 + g.count - 1) / g.count }
-func (g *gcraModel) debt(now int64) int64 { return max(0, g.empty-now) }
+const ticks = 4096 // in one us
+
+func (g *gcraModel) unit() int64 {
+	if g.period >= 2*g.count {
+		return (g.period*1000 + g.count - 1) / g.count * ticks
+	}
+	return (g.period*1000*ticks + g.count - 1) / g.count
+}
+func (g *gcraModel) debt(now int64) int64 { return max(0, g.level-min(now-g.at, g.level)*ticks) }
 func (g *gcraModel) allowed(now, cost int64) bool {
 	return cost <= g.burst+1 && g.debt(now)+cost*g.unit() <= (g.burst+1)*g.unit()
 }
-func (g *gcraModel) take(now, cost int64)  { g.empty = max(g.empty, now) + cost*g.unit() }
+func (g *gcraModel) take(now, cost int64)  { g.level, g.at = g.debt(now)+cost*g.unit(), now }
 func (g *gcraModel) left(now int64) int64  { return ((g.burst+1)*g.unit() - g.debt(now)) / g.unit() }
-func (g *gcraModel) reset(now int64) int64 { return g.debt(now) }
+func (g *gcraModel) reset(now int64) int64 { return (g.debt(now) + ticks - 1) / ticks }
 func (g *gcraModel) rounded(int64) int64   { return 1 }
 func (g *gcraModel) params() (string, [3]int64, int64) {
 	return "gcra", [3]int64{g.burst, g.count, g.period}, g.burst + 1
@@ -203,7 +210,7 @@ func TestModelRateLimits(t *testing.T) {
 				&logModel{limit: n, w: w},
 				&counterModel{limit: n, w: w, counts: map[int64]int64{}},
 				&bucketModel{capacity: n, refill: m.rng.Int64N(n) + 1, interval: w, tokens: n},
-				&gcraModel{burst: n - 1, count: m.rng.Int64N(5) + 1, period: w},
+				&gcraModel{burst: n - 1, count: m.rng.Int64N(pick[int64](m, 5, 100)) + 1, period: w},
 			}
 		}
 		fresh()

@@ -9,7 +9,10 @@ export interface BoardOptions {
   ranks?: 'ordinal' | 'competition' | 'dense';
   /** Who of equal scores comes first: by the member's name (the default), or whoever got there first. */
   ties?: 'name' | 'first';
-  /** Members the board keeps; any number unless it is given. */
+  /**
+   * Members the board keeps; any number unless it is given. It forgets the scores of all others, so their increments never add up.
+   * With `incr`, leave it out and call `functions.leaderboard.lbTrim` when the period is over.
+   */
   cap?: number;
   /** When the whole board goes. */
   expireAt?: Date;
@@ -50,16 +53,15 @@ export class Board {
     this.opened = !ambiguous && !options.order && !options.ties;
   }
 
-  /** Makes the board or, if it is there, gives it these options. Other calls do it by themselves when there is none. */
+  /** Makes the board or, if it is there, gives it these options. The first score makes it too, but no other call changes its options. */
   async create(): Promise<void> {
-    const { keys, found } = await this.locate();
-    const { order = found?.order ?? 'desc', ranks = 'ordinal', ties = found?.ties ?? 'name', cap = 0, expireAt } = this.options;
-    await this.functions.lbCreate({ ...keys, order, ranks, ties, cap, expireAt: expireAt?.getTime() ?? 0 });
+    await this.functions.lbCreate(this.creation(await this.locate()));
   }
 
   /** Submits a score; by default only a better one counts. Ranks are null when there is none. */
   async submit(member: string, score: number, { op = 'best', meta }: { op?: 'best' | 'worst' | 'set' | 'incr'; meta?: string } = {}) {
-    const r = await this.made((keys) => this.functions.lbSubmit({ ...keys, member, score, op, ...(meta !== undefined && { meta }) }));
+    const submit = (keys: Keys) => this.functions.lbSubmit({ ...keys, member, score, op, ...(meta !== undefined && { meta }) });
+    const r = await this.made(submit, true);
     return { applied: r.applied, score: r.score, rank: place(r.rank), previous: place(r.previous), total: r.total };
   }
 
@@ -108,21 +110,46 @@ export class Board {
 
   /** Removes members, and returns how many there were. */
   remove(...members: string[]): Promise<number> {
-    return this.made((keys) => this.functions.lbRemove({ ...keys, members }));
+    return this.made((keys) => this.functions.lbRemove({ ...keys, members })).catch((error: unknown) => {
+      if (!isMissing(error)) throw error;
+      return 0;
+    });
   }
 
-  /** Makes a call again if the board had to be made first: then it has not run. */
-  private async made<T>(call: (keys: Keys) => Promise<T>): Promise<T> {
+  /**
+   * Makes a call again if the board had no options: then it has not run. In between it adopts a plain sorted set, or makes the board
+   * if the call adds a score.
+   */
+  private async made<T>(call: (keys: Keys) => Promise<T>, addsScore = false): Promise<T> {
+    try {
+      return await this.checked(call);
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+    const at = await this.locate();
+    if (at.found ? !at.found.order : addsScore) {
+      await this.functions.lbCreate({ ...this.creation(at), replace: false }).catch((error: unknown) => {
+        if (!/BADARG wrong number/.test(String(error))) throw error;
+        return this.functions.lbCreate(this.creation(at)); // a library before 0.6.0, which this user may not upgrade
+      });
+    }
+    return this.checked(call);
+  }
+
+  /** The arguments of lb_create. An order or ties that are not stated stay the board's own. */
+  private creation({ keys, found }: Awaited<ReturnType<Board['locate']>>) {
+    const { order = found?.order ?? 'desc', ranks = 'ordinal', ties = found?.ties ?? 'name', cap = 0, expireAt } = this.options;
+    return { ...keys, order, ranks, ties, cap, expireAt: expireAt?.getTime() ?? 0 };
+  }
+
+  /** Makes a call, unless the board contradicts the options. */
+  private async checked<T>(call: (keys: Keys) => Promise<T>): Promise<T> {
     const keys = this.opened ? this.keys : await this.open();
     try {
       return await call(keys);
     } catch (error) {
-      if (/BADARG keys: the ranks of /.test(String(error))) {
-        throw new ConflictError(`CONFLICT board ${this.name} has ${keys.scores ? 'no dense' : 'dense'} ranks`);
-      }
-      if (!/NOBOARD /.test(String(error))) throw error;
-      await this.create();
-      return call(keys);
+      if (!/BADARG keys: the ranks of /.test(String(error))) throw error;
+      throw new ConflictError(`CONFLICT board ${this.name} has ${keys.scores ? 'no dense' : 'dense'} ranks`);
     }
   }
 
@@ -153,4 +180,5 @@ export class Board {
   }
 }
 
+const isMissing = (error: unknown) => /NOBOARD /.test(String(error));
 const place = (rank: number) => (rank < 0 ? null : rank);

@@ -149,10 +149,9 @@ export class Cache {
 
   /** Asks the server until there is a value or the lease to load one. */
   private async look(job: Load, flight: Flight): Promise<Found> {
-    const { entry, owner } = job;
     for (;;) {
       const current = ++this.clock;
-      const r = await this.ask(() => this.functions.cacheGetOrLease({ entry, owner, lease: this.lease }));
+      const r = await this.ask(() => this.read(job));
       if (r === null) {
         void this.abandon(job); // the request may still take the lease
         return this.load(job);
@@ -169,6 +168,18 @@ export class Cache {
       }
       if (r.lease) return this.fill(job, flight);
       await pause(Math.min(r.wait, 20 + Math.random() * 30));
+    }
+  }
+
+  /** Reads an entry or takes its lease. A server without free memory or disk refuses that, but can still return a fresh entry. */
+  private async read({ entry, owner }: Load): ReturnType<Functions['cacheGetOrLease']> {
+    try {
+      return await this.functions.cacheGetOrLease({ entry, owner, lease: this.lease });
+    } catch (error) {
+      if (!(error instanceof Error && /^(OOM|MISCONF) /.test(error.message))) throw error;
+      const { value, fresh, version } = await this.functions.cacheGetXfetch({ entry, beta: 0 });
+      if (fresh === 0) throw error;
+      return { state: value === null ? 'negative' : 'hit', value, lease: false, wait: 0, version };
     }
   }
 

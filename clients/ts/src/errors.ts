@@ -1,3 +1,5 @@
+import { ConflictError as ConflictReply } from './functions.js';
+
 export { UnknownOutcomeError } from './functions.js';
 
 /** Somebody else holds it: a lock, or the place of a session. */
@@ -10,9 +12,13 @@ export class LostError extends Error {
   override name = 'LostError';
 }
 
-/** It was changed since it was read. */
+/** It was changed since it was read, or a board has other options. `instanceof` also holds for the reply CONFLICT of a function. */
 export class ConflictError extends Error {
   override name = 'ConflictError';
+
+  static override [Symbol.hasInstance](error: unknown): boolean {
+    return Function.prototype[Symbol.hasInstance].call(this, error) || (this === ConflictError && error instanceof ConflictReply);
+  }
 }
 
 /** A job was not added because a dead job has its id. Retry that job, or pass `replaceDead`. */

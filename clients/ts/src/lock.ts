@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { LostError, TakenError } from './errors.js';
+import { LostError, TakenError, UnknownOutcomeError } from './errors.js';
 import type { Lock as Functions } from './functions.js';
+import { isOutage } from './guard.js';
 import { tagged } from './keys.js';
 
 /** The part of the TTL that a holder relies on. The margin lets it stop first: evald's clock can run a tenth fast. */
@@ -8,6 +9,10 @@ const VALIDITY = 0.9;
 /** How long, in ms, a request may take when the caller has no time left. */
 const GRACE = 1000;
 const RELEASE_TIMEOUT = 5000;
+/** The ms between two attempts of a release. */
+const RELEASE_PAUSE = 100;
+/** The errors of a driver that will not connect again. */
+const CLOSED = /Connection is closed|client is closed/;
 /** A longer timer would fire at once. */
 const MAX_TIMER = 2 ** 31 - 1;
 
@@ -163,7 +168,7 @@ export class Lock {
     return this.ended.signal;
   }
 
-  /** Gives the lock back. Throws LostError if it was not held any more. */
+  /** Gives the lock back, and during an outage retries for 5 s. Throws LostError if it was not held any more. */
   async release(): Promise<void> {
     const reason: unknown = this.signal.reason;
     if (reason instanceof LostError) {
@@ -171,9 +176,23 @@ export class Lock {
       throw reason;
     }
     this.end(new DOMException('the lock was released', 'AbortError'));
+    if (!(await this.freeWithRetries())) throw new LostError('the lock was lost before it was released');
+  }
+
+  /** Repeats the request until the server replies or the time is over. Returns whether the lock was still held. */
+  private async freeWithRetries(): Promise<boolean> {
     const silent = () => new DOMException('the server did not confirm the release', 'TimeoutError');
-    const outcome = await within(this.free(), RELEASE_TIMEOUT, silent);
-    if (outcome !== 'released') throw new LostError('the lock was lost before it was released');
+    const end = performance.now() + RELEASE_TIMEOUT;
+    for (let mayHaveRun = false; ; await pause(RELEASE_PAUSE)) {
+      try {
+        return (await within(this.free(), Math.max(1, end - performance.now()), silent)) === 'released' || mayHaveRun;
+      } catch (error) {
+        const unknown = error instanceof UnknownOutcomeError;
+        const closed = !unknown && CLOSED.test(String(error));
+        if (!isOutage(error) || closed || end - performance.now() < 2 * RELEASE_PAUSE) throw error;
+        mayHaveRun ||= unknown;
+      }
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

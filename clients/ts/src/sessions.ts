@@ -86,7 +86,8 @@ export class Sessions {
   }
 
   /** Reads a session, and counts as a use of it unless `touch` is false. Null if there is none, or it has ended. */
-  async get(token: string, { touch = true } = {}): Promise<Session | null> {
+  async get(token: string | null | undefined, { touch = true } = {}): Promise<Session | null> {
+    if (!token) return null; // no cookie
     const at = parse(token);
     for (let id = at?.id, tries = 0; at && id && tries < 3; tries++) {
       const r = await this.functions.sessRead({ ...this.keys(at.tag, id), touch, idle: this.options.idle, abs: this.options.absolute });
@@ -133,7 +134,7 @@ export class Sessions {
   }
 
   /** Ends a session; false if there was none. */
-  async destroy(token: string): Promise<boolean> {
+  async destroy(token: string | null | undefined): Promise<boolean> {
     const session = await this.get(token, { touch: false }); // the token may be from before a rotation
     return session ? this.functions.sessDestroy(this.keysOf(session)) : false;
   }

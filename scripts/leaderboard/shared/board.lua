@@ -11,8 +11,8 @@
 local STAMP = 17 -- length of the sequence number and the colon
 
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
--- an error reply. A board that was never made is empty to a reader; same is another board, whose keys it then has.
-local function open_board(keys, at, writes, same)
+-- an error reply. A board that was never made is empty to a reader, and has no ranks.
+local function open_board(keys, at, writes)
   if keys.opened then return keys.opened[at], keys.size end -- a legacy call
   local z, info = keys[at], keys[at + 1]
   if not info then
@@ -24,7 +24,7 @@ local function open_board(keys, at, writes, same)
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
     end
-    return b, same and same.ranks == 'dense' and 3 or 2
+    return b, 2
   end
   if o[5] then attach_parts(b, o[5]) end
   if b.ranks ~= 'dense' then

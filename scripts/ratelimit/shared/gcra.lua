@@ -3,7 +3,7 @@
 
 local gcra = {}
 
--- parse returns {capacity (max_burst + 1), us per unit}. Rounding up admits at most 1 us per unit less, never more.
+-- parse returns {capacity (max_burst + 1), us per unit}.
 function gcra.parse(max_burst, count, period)
   local burst, n, ms = whole(max_burst, 0, MAX_LIMIT - 1), whole(count, 1, MAX_LIMIT), whole(period, 1, MAX_MS)
   local bad = needs(burst, 'max_burst must be a whole number from 0 to 999999999') or needs_limit(n, 'count')
@@ -11,7 +11,7 @@ function gcra.parse(max_burst, count, period)
   if bad then
     return nil, bad
   end
-  local p = {burst + 1, math.ceil(ms * 1000 / n)}
+  local p = {burst + 1, unit_of(n, ms)}
   return p, needs(p[1] * p[2] <= MAX_MS * 1000, 'the burst would take more than ten years to drain')
 end
 
@@ -26,7 +26,7 @@ function gcra.check(key, p, cost, now)
   if cost == 0 then
     return limit_reply(cap, free, nil, math.ceil(debt / 1000))
   end
-  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  if pace ~= unit then debt = time_for(debt / pace, unit) end
   debt = debt + cost * unit
   return limit_reply(cap, free - cost, nil, math.ceil(debt / 1000)), function()
     store_meter(key, unit, cap * unit, debt, other, cost, now)
@@ -36,6 +36,6 @@ end
 function gcra.refund(key, p, cost, _, now)
   local unit, tau = p[2], p[1] * p[2]
   local debt, pace, other = open_meter(key, unit, tau, 1, now, true)
-  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  if pace ~= unit then debt = time_for(debt / pace, unit) end
   store_meter(key, unit, tau, math.max(0, debt - cost * unit), other, -cost, now)
 end

@@ -11,5 +11,6 @@ OPERATIONS = {
     "connect.board": lambda app, **options: app.board(**options),
     "board.create": lambda board: board.create(),
     "board.submit": lambda board, **call: board.submit(**call),
+    "board.remove": lambda board, member: board.remove(member),
     "board.top": top,
 }

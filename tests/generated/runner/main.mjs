@@ -6,7 +6,7 @@ import { open } from './connections.mjs';
 
 const [directory, address] = process.argv.slice(2);
 const require = createRequire(`${directory}/package.json`);
-const { Evald } = require('evald');
+const { ConflictError, Evald } = require('evald');
 const dial = (address, options) => new (require('ioredis').Redis)(`redis://${address}`, options).on('error', () => {});
 const shared = dial(address);
 
@@ -41,7 +41,7 @@ for await (const line of createInterface({ input: process.stdin })) {
     result = await operations[op](objects[self], args);
     if (as) [objects[as], result] = [result, null];
   } catch (error) {
-    result = { error: String(error) };
+    result = { error: error instanceof ConflictError ? `ConflictError: ${error.message}` : String(error) };
   }
   console.log(JSON.stringify(result ?? null));
 }

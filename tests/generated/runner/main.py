@@ -59,8 +59,10 @@ async def main(directory: str, address: str) -> None:
             result = await done(operations[request["op"]](objects[request["self"]], **request["args"]))
             if request["as"]:
                 objects[request["as"]], result = result, None
+        except importlib.import_module("evald").ConflictError as error:
+            result = {"error": f"ConflictError: {error}"}
         except Exception as error:
-            result = {"error": f"{type(error).__name__}: {error}"}
+            result = {"error": f"{type(error).__name__.replace('Conflict', 'UnexportedConflict')}: {error}"}
         print(json.dumps(result._asdict() if hasattr(result, "_asdict") else result), flush=True)
 
 

@@ -9,4 +9,9 @@ async def cycle(mutex: Any) -> Any:
     return lock.fence
 
 
-OPERATIONS = {"connect.mutex": lambda app, **options: app.mutex(**options), "mutex.cycle": cycle}
+OPERATIONS = {
+    "connect.mutex": lambda app, **options: app.mutex(**options),
+    "mutex.acquire": lambda mutex: mutex.try_acquire(),
+    "lock.release": lambda lock: lock.release(),
+    "mutex.cycle": cycle,
+}

@@ -7,3 +7,6 @@ GRACE = 1.0
 """How many seconds a request may take when the caller has no time left."""
 
 RELEASE_TIMEOUT = 5.0
+
+RELEASE_PAUSE = 0.1
+"""The seconds between two attempts of a release."""

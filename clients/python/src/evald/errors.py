@@ -1,5 +1,7 @@
 """The errors of this package. Others are those of redis-py."""
 
+from evald.functions import ConflictError as _ConflictReply
+
 
 class TakenError(Exception):
     """Somebody else holds it: a lock, or the place of a session."""
@@ -10,7 +12,11 @@ class LostError(Exception):
 
 
 class ConflictError(Exception):
-    """It was changed since it was read."""
+    """It was changed since it was read, or a board has other options."""
+
+
+class _BoardConflictError(ConflictError, _ConflictReply):
+    """The reply CONFLICT to a board's call. Programs catch it as either class."""
 
 
 class DeadError(Exception):

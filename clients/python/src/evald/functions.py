@@ -1942,13 +1942,13 @@ class Leaderboard:
         """Yields the reply of lb_by_score, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
-    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None) -> bool:
+    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None, replace: bool | None = None) -> bool:
         """Create a leaderboard, or change the options of an existing one.
 
         Error CONFLICT: a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use.
 
-        Returns false: it already existed, and now has these options."""
-        return _read_lb_create(self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
+        Returns false: it already existed."""
+        return _read_lb_create(self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"), ("replace", replace, "1"))], False))
 
     def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
         """Read a leaderboard's size and options, or nil if it does not exist.
@@ -2098,8 +2098,8 @@ class AsyncLeaderboard:
     def watch_lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> _AsyncGenerator[LbByScore, None]:
         return _watch_async(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
-    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None) -> bool:
-        return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
+    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None, replace: bool | None = None) -> bool:
+        return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"), ("replace", replace, "1"))], False))
 
     async def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
         return _read_lb_inspect(await self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
@@ -3837,7 +3837,7 @@ end),
 -- @complexity O(log N) with N waiters
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:q fair:{gpu}:a fair:{gpu}:s w1 10000 3000
+-- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1 10000 3000
 redis.register_function{
   function_name = 'fairlock_acquire',
   description = \"Acquire a fair (FIFO) lock or join its queue. A waiter keeps its position by calling again within the heartbeat.\",
@@ -3921,7 +3921,7 @@ end),
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:q fair:{gpu}:a w1
+-- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive w1
 redis.register_function{
   function_name = 'fairlock_cancel',
   description = \"Leave the wait queue of a fair lock.\",
@@ -3953,7 +3953,7 @@ end),
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:q fair:{gpu}:a fair:{gpu}:s w1
+-- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1
 redis.register_function{
   function_name = 'fairlock_release',
   description = \"Release a fair lock and notify the next waiter.\",
@@ -3989,7 +3989,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fence_check 1 mark:{report} 34
+-- @example FCALL fence_check 1 fence:{report} 34
 redis.register_function{
   function_name = 'fence_check',
   description = \"Accept and record a fencing token, unless a higher one has been seen.\",
@@ -4018,7 +4018,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL fenced_set 2 mark:{report} report:{report} 34 done 60000
+-- @example FCALL fenced_set 2 fence:{report} fenced:{report} 34 done 60000
 redis.register_function{
   function_name = 'fenced_set',
   description = \"Write a value unless a higher fencing token has been seen, so that a stale lock holder cannot overwrite newer data.\",
@@ -4144,7 +4144,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL leader_campaign 2 leader:{cron} epoch:{cron} node-1 10000 10.0.0.1:80
+-- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
 redis.register_function{
   function_name = 'leader_campaign',
   description = \"Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token.\",
@@ -4182,7 +4182,7 @@ end),
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL leader_resign 2 leader:{cron} epoch:{cron} node-1
+-- @example FCALL leader_resign 2 leader:{cron} leader:{cron}:epoch node-1
 redis.register_function{
   function_name = 'leader_resign',
   description = \"Give up leadership if the caller is the leader.\",
@@ -4216,7 +4216,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lock_acquire 2 lock:{report} fence:{report} 5f0c1e 10000
+-- @example FCALL lock_acquire 2 lock:{report} lock:{report}:fence 5f0c1e 10000
 redis.register_function{
   function_name = 'lock_acquire',
   description = \"Acquire a mutex, or renew it if the same token already holds it.\",
@@ -4375,7 +4375,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lock_force 2 lock:{report} fence:{report} 77aa01 10000
+-- @example FCALL lock_force 2 lock:{report} lock:{report}:fence 77aa01 10000
 redis.register_function{
   function_name = 'lock_force',
   description = \"Acquire a mutex even if another owner holds it. Only the fencing token stops the previous owner's writes.\",
@@ -4413,7 +4413,7 @@ end),
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lock_inspect 2 lock:{report} fence:{report}
+-- @example FCALL_RO lock_inspect 2 lock:{report} lock:{report}:fence
 redis.register_function{
   function_name = 'lock_inspect',
   description = \"Read a mutex's owner, TTL and latest fencing token.\",
@@ -4515,7 +4515,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rlock_acquire 3 rlock:{job} chan:{job} latch:{job}:w1 w1 10000 req-1 60000
+-- @example FCALL rlock_acquire 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 10000 req-1 60000
 redis.register_function{
   function_name = 'rlock_acquire',
   description = \"Acquire a reentrant lock. Its owner can acquire it again, and must release it once per acquisition.\",
@@ -4589,7 +4589,7 @@ end),
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rlock_release 3 rlock:{job} chan:{job} latch:{job}:w1 w1 req-2 60000
+-- @example FCALL rlock_release 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 req-2 60000
 redis.register_function{
   function_name = 'rlock_release',
   description = \"Decrement a reentrant lock's hold count. At zero, free the lock and notify the waiters.\",
@@ -4637,7 +4637,7 @@ end),
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rwlock_extend 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 10000 read
+-- @example FCALL rwlock_extend 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000 read
 redis.register_function{
   function_name = 'rwlock_extend',
   description = \"Renew a read or write lock if the caller still holds it. An expired lock is not reacquired.\",
@@ -4680,7 +4680,7 @@ end),
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rwlock_read 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 10000
+-- @example FCALL rwlock_read 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000
 redis.register_function{
   function_name = 'rwlock_read',
   description = \"Acquire a shared read lock, unless a writer holds the lock or is waiting for it.\",
@@ -4717,7 +4717,7 @@ end),
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rwlock_release 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q r1 read
+-- @example FCALL rwlock_release 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 read
 redis.register_function{
   function_name = 'rwlock_release',
   description = \"Release a read or write lock if the caller still holds it, and notify the waiters.\",
@@ -4761,7 +4761,7 @@ end),
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rwlock_write 3 rw:{doc}:r rw:{doc}:w rw:{doc}:q w1 10000 500
+-- @example FCALL rwlock_write 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting w1 10000 500
 redis.register_function{
   function_name = 'rwlock_write',
   description = \"Acquire the exclusive write lock. If readers hold the lock, optionally register as waiting, which blocks new readers.\",
@@ -4821,7 +4821,7 @@ end),
 -- @complexity O(log N) with N holders; with weights O(N) for next_free
 -- @flags none
 -- @since 0.1.0
--- @example FCALL sem_acquire 1 sem:{db} w1 5 1 10000
+-- @example FCALL sem_acquire 2 sem:{db} sem:{db}:weights w1 5 1 10000
 redis.register_function{
   function_name = 'sem_acquire',
   description = \"Acquire permits of a counting semaphore under a lease, or renew the lease if the same id already holds them.\",
@@ -4872,7 +4872,7 @@ end),
 -- @complexity O(log N) with N holders
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO sem_inspect 1 sem:{db}
+-- @example FCALL_RO sem_inspect 2 sem:{db} sem:{db}:weights
 redis.register_function{
   function_name = 'sem_inspect',
   description = \"Count the permits in use and the holders of a semaphore.\",
@@ -4901,7 +4901,7 @@ end),
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_refresh 1 sem:{db} w1 10000
+-- @example FCALL sem_refresh 2 sem:{db} sem:{db}:weights w1 10000
 redis.register_function{
   function_name = 'sem_refresh',
   description = \"Renew the lease on the caller's semaphore permits. Expired permits are not reacquired.\",
@@ -4944,7 +4944,7 @@ end),
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_release 1 sem:{db} w1
+-- @example FCALL sem_release 2 sem:{db} sem:{db}:weights w1
 redis.register_function{
   function_name = 'sem_release',
   description = \"Release the caller's semaphore permits.\",
@@ -5094,20 +5094,49 @@ end
 -- The state of rl_gcra and rl_leaky. A meter is the moment (tat, us) at which all units have drained, with its rule: us per
 -- unit, and the most us that it holds (tau). While two rules alternate, each has a meter, and every call is charged to both.
 --
--- The value is the later tat, which is all that GCRA, CL.THROTTLE and earlier releases read and write. Its note has the us
--- from the last write to that tat, and the writer's unit and tau. With two meters there follow the writer's tat, then the
--- other meter's unit, tau and tat, and the moment from which it may be dropped.
+-- The value is the later tat, which is all that GCRA, CL.THROTTLE and earlier releases read and write. Its note has:
+--   1 to 3    the us from the last write to that tat, and the writer's unit and tau. The note can end here
+--   4 to 8    the writer's tat; the other meter's unit, tau and tat, and the moment from which it may be dropped, or four zeros
+--   9 to 14   the ticks by which 2 to 7 were rounded up to whole us. Missing ones are 0
+-- A double cannot hold a moment with its fraction, so the code calculates with debt: the us from now to tat.
+
+local TICKS = 4096 -- in one us. A power of two, so that sums of fractions are exact
+
+-- unit_of returns the us per unit of a rate. It rounds up, so that the rate is never exceeded, and by less than 0.05%.
+local function unit_of(count, period_ms)
+  local us = period_ms * 1000 / count
+  return us >= 2000 and math.ceil(us) or math.ceil(us * TICKS) / TICKS
+end
+
+-- time_for returns the us that some units take, rounded down to the precision of the unit.
+local function time_for(units, unit)
+  return unit % 1 == 0 and math.floor(units * unit) or math.floor(units * unit * TICKS) / TICKS
+end
+
+-- noted_meter returns the meter whose unit, tau and tat begin at place i of a note.
+local function noted_meter(n, i, tat, now)
+  tat = n[i + 2] or tat
+  return {unit = n[i] - (n[i + 7] or 0) / TICKS, tau = n[i + 1] - (n[i + 8] or 0) / TICKS,
+    debt = tat - now - (n[i + 9] or 0) / TICKS, keep = i == 5 and n[8] or tat}
+end
+
+-- only_debt is the usual case without the cost of note_of: it returns the debt if the value has this rule's meter and no other.
+local function only_debt(value, unit, tau, now)
+  if unit % 1 == 0 then
+    local tat, its_unit, its_tau = string.match(value, '^(%d+)%z%d+ (%d+) (%d+) $')
+    return tat and its_unit + 0 == unit and its_tau + 0 == tau and tat - now
+  end
+  local its_unit, its_tau, tat, unit_up, tau_up, tat_up = string.match(value, '^%d+%z%d+ (%d+) (%d+) (%d+) 0 0 0 0 (%d+) (%d+) (%d+) $')
+  return tat and its_unit - unit_up / TICKS == unit and its_tau - tau_up / TICKS == tau and tat - now - tat_up / TICKS
+end
 
 -- open_meter returns the us of debt that a rule finds, the us per unit at which it drains, and the other meter, if any.
 -- A meter of any tau fits if same_tau is false.
 local function open_meter(key, unit, tau, cost, now, same_tau)
   local value = redis.call('GET', key)
-  if not value then
-    return 0, unit
-  end
-  local only, its_unit, its_tau = string.match(value, '^(%d+)%z%d+ (%d+) (%d+) $')
-  if only and its_unit + 0 == unit and its_tau + 0 == tau then -- the usual case, without the cost of note_of
-    return math.max(0, only - now), unit
+  local debt = not value and 0 or only_debt(value, unit, tau, now)
+  if debt then
+    return math.max(0, debt), unit
   end
   local tat = tonumber(value) or now
   if tat <= now then
@@ -5115,46 +5144,58 @@ local function open_meter(key, unit, tau, cost, now, same_tau)
   end
   local n = note_of(value)
   if not n[3] then
-    if tat - now <= tau then
-      return tat - now, unit
+    if tat - now <= math.ceil(tau) then
+      return math.min(tat - now, tau), unit
     end
     -- Another rule wrote it, and its count is unknown. An empty meter would reset the count, and a full one could not
     -- drain, because a denied call writes nothing. So this call fits, and fills the meter.
-    return math.max(0, tau - unit * math.max(cost, 1)), unit, {unit = 0, tau = 0, tat = tat, keep = tat}
+    return math.max(0, tau - unit * math.max(cost, 1)), unit, {unit = 0, tau = 0, debt = tat - now, keep = tat}
   end
-  local last = n[4] or tat
-  if n[2] == unit and (n[3] == tau or not same_tau) then
-    return math.max(0, last - now), unit, n[8] and n[8] > now and {unit = n[5], tau = n[6], tat = n[7], keep = n[8]}
+  local last, second = noted_meter(n, 2, tat, now), n[8] and noted_meter(n, 5, tat, now)
+  if last.unit == unit and (last.tau == tau or not same_tau) then
+    return math.max(0, last.debt), unit, second and second.keep > now and second
   end
-  local other = last > now and {unit = n[2], tau = n[3], tat = last, keep = last}
-  if n[5] == unit and (n[6] == tau or not same_tau) then
-    return math.max(0, n[7] - now), unit, other
+  local other = last.debt > 0 and last
+  if second and second.unit == unit and (second.tau == tau or not same_tau) then
+    return math.max(0, second.debt), unit, other
   end
   -- A new rule takes over the units of the last write, as many as it holds. They drain at the faster of both rates.
-  local written, pace = tat - n[1], math.min(unit, n[2])
-  local units = math.min((last - written) / n[2], tau / unit)
-  return math.max(0, written + math.floor(units * pace) - now), pace, other
+  local elapsed, pace = now - (tat - n[1]), math.min(unit, last.unit)
+  local units = math.min((last.debt + elapsed) / last.unit, tau / unit)
+  return math.max(0, time_for(units, pace) - elapsed), pace, other
+end
+
+-- rounding returns the ticks from a time to the next whole us.
+local function rounding(us)
+  return (math.ceil(us) - us) * TICKS
 end
 
 -- store_meter writes a rule's debt, and charges cost (negative: a refund) to the other meter.
 local function store_meter(key, unit, tau, debt, other, cost, now)
-  if not other then
-    if debt == 0 then return redis.call('DEL', key) end
-    local value = string.format('%.0f\\0%.0f %.0f %.0f ', now + debt, debt, unit, tau) -- with_note, but faster
-    return redis.call('SET', key, value, 'PX', int(math.ceil(debt / 1000)))
+  local ceil = math.ceil
+  local most, value = ceil(debt), nil
+  if other then
+    local owed = math.max(0, other.debt)
+    owed = math.max(0, math.min(owed + cost * other.unit, math.max(owed, other.tau)))
+    most = math.max(most, ceil(owed), 1)
+    value = with_note(now + most, most, ceil(unit), ceil(tau), now + ceil(debt), ceil(other.unit), ceil(other.tau), now + ceil(owed),
+      other.keep, rounding(unit), rounding(tau), rounding(debt), rounding(other.unit), rounding(other.tau), rounding(owed))
+  elseif debt == 0 then
+    return redis.call('DEL', key)
+  elseif unit % 1 == 0 then -- with_note, but faster
+    value = string.format('%.0f\\0%.0f %.0f %.0f ', now + most, most, unit, tau)
+  else
+    value = string.format('%.0f\\0%.0f %.0f %.0f %.0f 0 0 0 0 %.0f %.0f %.0f ', now + most, most, ceil(unit), ceil(tau), now + most,
+      rounding(unit), rounding(tau), rounding(debt))
   end
-  local owed = math.max(0, other.tat - now)
-  owed = math.max(0, math.min(owed + cost * other.unit, math.max(owed, other.tau)))
-  local most = math.max(debt, owed, 1)
-  local value = with_note(now + most, most, unit, tau, now + debt, other.unit, other.tau, now + owed, other.keep)
-  redis.call('SET', key, value, 'PX', int(math.ceil(most / 1000)))
+  redis.call('SET', key, value, 'PX', int(ceil(most / 1000)))
 end
 
 -- GCRA, the leaky bucket as a meter: the theoretical arrival time (tat, us) of the next unit.
 
 local gcra = {}
 
--- parse returns {capacity (max_burst + 1), us per unit}. Rounding up admits at most 1 us per unit less, never more.
+-- parse returns {capacity (max_burst + 1), us per unit}.
 function gcra.parse(max_burst, count, period)
   local burst, n, ms = whole(max_burst, 0, MAX_LIMIT - 1), whole(count, 1, MAX_LIMIT), whole(period, 1, MAX_MS)
   local bad = needs(burst, 'max_burst must be a whole number from 0 to 999999999') or needs_limit(n, 'count')
@@ -5162,7 +5203,7 @@ function gcra.parse(max_burst, count, period)
   if bad then
     return nil, bad
   end
-  local p = {burst + 1, math.ceil(ms * 1000 / n)}
+  local p = {burst + 1, unit_of(n, ms)}
   return p, needs(p[1] * p[2] <= MAX_MS * 1000, 'the burst would take more than ten years to drain')
 end
 
@@ -5177,7 +5218,7 @@ function gcra.check(key, p, cost, now)
   if cost == 0 then
     return limit_reply(cap, free, nil, math.ceil(debt / 1000))
   end
-  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  if pace ~= unit then debt = time_for(debt / pace, unit) end
   debt = debt + cost * unit
   return limit_reply(cap, free - cost, nil, math.ceil(debt / 1000)), function()
     store_meter(key, unit, cap * unit, debt, other, cost, now)
@@ -5187,7 +5228,7 @@ end
 function gcra.refund(key, p, cost, _, now)
   local unit, tau = p[2], p[1] * p[2]
   local debt, pace, other = open_meter(key, unit, tau, 1, now, true)
-  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  if pace ~= unit then debt = time_for(debt / pace, unit) end
   store_meter(key, unit, tau, math.max(0, debt - cost * unit), other, -cost, now)
 end
 
@@ -5844,7 +5885,7 @@ end),
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rl_cancel 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 100000 1000 600
+-- @example FCALL rl_cancel 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 100000 1000 600
 redis.register_function{
   function_name = 'rl_cancel',
   description = \"Cancel a reservation made by rl_reserve, and return its tokens to the bucket.\",
@@ -5877,7 +5918,7 @@ end),
 -- @complexity O(log N) with N calls in progress
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_concurrency 1 rl:{export} req-1 10 30000
+-- @example FCALL rl_concurrency 1 rl:{export}:calls req-1 10 30000
 redis.register_function{
   function_name = 'rl_concurrency',
   description = \"Limit concurrent requests. Each holds a slot until it calls sem_release or its lease expires.\",
@@ -5929,7 +5970,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_fixed 1 rl:{user:7}:fixed 100 60000 1
+-- @example FCALL rl_fixed 1 rl:{user:1} 100 60000 1
 redis.register_function{
   function_name = 'rl_fixed',
   description = \"Limit calls with a fixed window. This is the cheapest algorithm, but allows up to twice the limit around a window boundary.\",
@@ -5996,7 +6037,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_leaky 1 rl:{smtp} 10 1000 5000 1
+-- @example FCALL rl_leaky 1 rl:{smtp}:queue 10 1000 5000 1
 redis.register_function{
   function_name = 'rl_leaky',
   description = \"Pace calls with a leaky bucket: return how long the caller must wait, or deny the call if that exceeds max_delay.\",
@@ -6010,7 +6051,7 @@ local bad = needs_limit(rate, 'rate') or needs_ms(period, 'period')
   or needs(max_delay, 'max_delay must be a whole number of milliseconds from 0 to 315360000000') or needs_cost(cost)
   or needs(rate <= period * 1000, 'rate must not exceed one per microsecond of the period')
 if bad then return bad end
-local unit = math.ceil(period * 1000 / rate)
+local unit = unit_of(rate, period)
 bad = needs(unit * cost <= MAX_MS * 1000, 'the call would take more than ten years')
 if bad then return bad end
 
@@ -6144,7 +6185,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_penalty 2 strikes:{ip:10.0.0.1} block:{ip:10.0.0.1} 5 900000 1000 3600000
+-- @example FCALL rl_penalty 2 rl:{10.0.0.1}:strikes rl:{10.0.0.1}:block 5 900000 1000 3600000
 redis.register_function{
   function_name = 'rl_penalty',
   description = \"Count a strike, such as a failed login, and block the caller with exponential backoff once strikes reach the limit.\",
@@ -6251,7 +6292,7 @@ end),
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_reserve 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1500 100000 1000 600 60000
+-- @example FCALL rl_reserve 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1500 100000 1000 600 60000
 redis.register_function{
   function_name = 'rl_reserve',
   description = \"Reserve an estimated number of tokens from a token bucket, until rl_settle, rl_cancel or expiry.\",
@@ -6329,7 +6370,7 @@ end),
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL rl_settle 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1200 100000 1000 600
+-- @example FCALL rl_settle 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1200 100000 1000 600
 redis.register_function{
   function_name = 'rl_settle',
   description = \"Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.\",
@@ -6365,7 +6406,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_sliding_counter 1 rl:{user:7}:counter 100 60000 1
+-- @example FCALL rl_sliding_counter 1 rl:{user:2} 100 60000 1
 redis.register_function{
   function_name = 'rl_sliding_counter',
   description = \"Limit calls with a sliding window counter, which is approximate and uses constant memory.\",
@@ -6399,7 +6440,7 @@ end),
 -- @complexity O(log N + cost) with N units in the log
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_sliding_log 1 rl:{user:7}:log 100 60000 1
+-- @example FCALL rl_sliding_log 1 rl:{user:3} 100 60000 1
 redis.register_function{
   function_name = 'rl_sliding_log',
   description = \"Limit calls with a sliding window log, which is exact and stores a timestamp for each unit.\",
@@ -6434,7 +6475,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL rl_token_bucket 1 rl:{user:7}:bucket 100 10 1000 1
+-- @example FCALL rl_token_bucket 1 rl:{user:4} 100 10 1000 1
 redis.register_function{
   function_name = 'rl_token_bucket',
   description = \"Limit calls with a token bucket, which allows bursts up to its capacity and is refilled at fixed intervals.\",
@@ -6601,8 +6642,8 @@ end
 local STAMP = 17 -- length of the sequence number and the colon
 
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
--- an error reply. A board that was never made is empty to a reader; same is another board, whose keys it then has.
-local function open_board(keys, at, writes, same)
+-- an error reply. A board that was never made is empty to a reader, and has no ranks.
+local function open_board(keys, at, writes)
   if keys.opened then return keys.opened[at], keys.size end -- a legacy call
   local z, info = keys[at], keys[at + 1]
   if not info then
@@ -6614,7 +6655,7 @@ local function open_board(keys, at, writes, same)
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
     end
-    return b, same and same.ranks == 'dense' and 3 or 2
+    return b, 2
   end
   if o[5] then attach_parts(b, o[5]) end
   if b.ranks ~= 'dense' then
@@ -7066,7 +7107,7 @@ end
 -- @complexity O(log N + rows) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_around 2 lb:{chess} lb:{chess}:info ann 5 5
+-- @example FCALL_RO lb_around 2 lb:{chess}:all lb:{chess}:all:info ann 5 5
 redis.register_function{
   function_name = 'lb_around',
   description = \"Read a member's row and the rows ranked just above and below it.\",
@@ -7111,7 +7152,7 @@ end),
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.6.0
--- @example FCALL_RO lb_beats 2 lb:{chess} lb:{chess}:info ann
+-- @example FCALL_RO lb_beats 2 lb:{chess}:all lb:{chess}:all:info ann
 redis.register_function{
   function_name = 'lb_beats',
   description = \"Read the share of the other members that have a worse score than a member.\",
@@ -7151,7 +7192,7 @@ end),
 -- @complexity O(log N + limit) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_by_score 2 lb:{chess} lb:{chess}:info 1000 inf 10
+-- @example FCALL_RO lb_by_score 2 lb:{chess}:all lb:{chess}:all:info 1000 inf 10
 redis.register_function{
   function_name = 'lb_by_score',
   description = \"Read the members whose score is in a range, best first.\",
@@ -7188,26 +7229,28 @@ end),
 -- @arg [order=desc] (desc|asc) desc: the highest score has rank 1
 -- @arg [ranks=ordinal] (ordinal|competition|dense) scores 9 7 7 5 have ranks 1234, 1224 or 1223
 -- @arg [ties=name] (name|first) tie-break for equal scores: by member name, or by which reached the score first
--- @arg [cap=0] (count) maximum members, 0 = unlimited; the lowest-ranked are removed, up to 100 per call
+-- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so with incr use lb_trim instead
 -- @arg [expire_at=0] (ms) Unix time at which the board expires; 0 = never
--- @reply made (bool) false: it already existed, and now has these options
+-- @arg [replace=1] (bool) false: an existing board keeps its options, and a plain sorted set its TTL unless expire_at is set
+-- @reply made (bool) false: it already existed
 -- @error CONFLICT a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use
--- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
--- @change and dense ranks can change only while the board is empty.
+-- @change cap applies from the next score, and removes up to 100 members per call. expire_at applies at once. Ordinal and competition
+-- @change ranks can replace each other. Order, ties and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
 redis.register_function{
   function_name = 'lb_create',
   description = \"Create a leaderboard, or change the options of an existing one.\",
   flags = {},
   callback = part('lb_create', function(KEYS, ARGV)
-if #KEYS < 2 or #KEYS > 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_create numkeys board info [scores] [order] [ranks] [ties] [cap] [expire_at]') end
+if #KEYS < 2 or #KEYS > 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_create numkeys board info [scores] [order] [ranks] [ties] [cap] [expire_at] [replace]') end
 
 local order, ranks, ties = ARGV[1] or 'desc', ARGV[2] or 'ordinal', ARGV[3] or 'name'
 local cap, expire_at = whole(ARGV[4] or 0, 0, 1000000000), whole(ARGV[5] or 0, 0, MAX_INT)
-local bad = needs(order == 'desc' or order == 'asc', 'order must be desc or asc')
+local replace = whole(ARGV[6] or 1, 0, 1)
+local bad = needs(order == 'desc' or order == 'asc', 'order must be desc or asc') or needs(replace, 'replace must be 0 or 1')
   or needs(ranks == 'ordinal' or ranks == 'competition' or ranks == 'dense', 'ranks must be ordinal, competition or dense')
   or needs(ties == 'name' or ties == 'first', 'ties must be name or first')
   or needs(cap, 'cap must be a whole number from 0 to 1000000000')
@@ -7217,6 +7260,7 @@ if bad then return bad end
 
 local b = {z = KEYS[1], info = KEYS[2], scores = KEYS[3]}
 local old = redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'parts')
+if old[1] and replace == 0 then return 0 end
 local parts = old[4] or find_parts(b.z, old[1])
 if parts then attach_parts(b, parts) end
 if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
@@ -7227,7 +7271,7 @@ if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
     return redis.error_reply('CONFLICT the board has members and other options: '
       .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
-  if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
+  if (parts or replace == 0) and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
 elseif b.scores and redis.call('ZCARD', b.scores) > 0 and old[2] ~= 'dense' then
   return redis.error_reply('CONFLICT ' .. b.scores .. ' is in use, perhaps by another board')
 end
@@ -7250,8 +7294,8 @@ end),
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.3.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
--- @example FCALL_RO lb_inspect 2 lb:{chess} lb:{chess}:info
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
+-- @example FCALL_RO lb_inspect 2 lb:{chess}:all lb:{chess}:all:info
 redis.register_function{
   function_name = 'lb_inspect',
   description = \"Read a leaderboard's size and options, or nil if it does not exist.\",
@@ -7294,6 +7338,20 @@ local function defined(score)
   return score == score and score ~= 0 and score or 0
 end
 
+-- begins_board tells whether a board's keys seem to begin at keys[at].
+local function begins_board(keys, at)
+  return keys[at + 1] == keys[at] .. ':info' or redis.call('TYPE', keys[at + 1]).ok == 'hash'
+end
+
+-- size_of_missing returns the number of keys of a source that was never made, and so does not say if its ranks are dense.
+-- left counts the sources from this one on. If only some of them are dense, the start of the next one decides.
+local function size_of_missing(keys, at, left, default)
+  local dense = #keys - at + 1 - 2 * left
+  if dense <= 0 then return 2 end
+  if dense >= left then return 3 end
+  return begins_board(keys, at + 2) and 2 or begins_board(keys, at + 3) and 3 or default
+end
+
 local aggregate, weights = ARGV[1], {}
 local bad = needs(distinct(KEYS), 'a key is named twice')
   or needs(aggregate == 'sum' or aggregate == 'min' or aggregate == 'max', 'aggregate must be sum, min or max')
@@ -7308,8 +7366,9 @@ if not dest then return size end
 local at, sources, plain, total = size + 1, {}, not dest.scores and not dest.first, 0
 board_total(dest)
 while at <= #KEYS do
-  local b, n = open_board(KEYS, at, false, dest)
+  local b, n = open_board(KEYS, at)
   if not b then return n end
+  if not b.ranks then n = size_of_missing(KEYS, at, #weights - #sources, size) end
   sources[#sources + 1], at, total = b, at + n, total + board_total(b)
   plain = plain and not b.first and not b.meta
 end
@@ -7384,7 +7443,7 @@ end),
 -- @complexity O(log N + count) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_page 2 lb:{chess} lb:{chess}:info 0 10
+-- @example FCALL_RO lb_page 2 lb:{chess}:all lb:{chess}:all:info 0 10
 redis.register_function{
   function_name = 'lb_page',
   description = \"Read one page of a leaderboard, by offset and count.\",
@@ -7420,7 +7479,7 @@ end),
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_percentile 2 lb:{chess} lb:{chess}:info 1500
+-- @example FCALL_RO lb_percentile 2 lb:{chess}:all lb:{chess}:all:info 1500
 redis.register_function{
   function_name = 'lb_percentile',
   description = \"Compute the percentile of any score, without submitting it.\",
@@ -7462,7 +7521,7 @@ end),
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_rank 2 lb:{chess} lb:{chess}:info ann
+-- @example FCALL_RO lb_rank 2 lb:{chess}:all lb:{chess}:all:info ann
 redis.register_function{
   function_name = 'lb_rank',
   description = \"Read a member's rank, score and percentile.\",
@@ -7504,7 +7563,7 @@ end),
 -- @complexity O(n log N) with n names and N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_ranks_for 2 lb:{chess} lb:{chess}:info ann bob
+-- @example FCALL_RO lb_ranks_for 2 lb:{chess}:all lb:{chess}:all:info ann bob
 redis.register_function{
   function_name = 'lb_ranks_for',
   description = \"Read the ranks and scores of several members, such as a player's friends.\",
@@ -7542,8 +7601,8 @@ end),
 -- @complexity O(n log N) with n names and N members
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_remove 2 lb:{chess} lb:{chess}:info ann
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_remove 2 lb:{chess}:all lb:{chess}:all:info ann
 redis.register_function{
   function_name = 'lb_remove',
   description = \"Remove members and their metadata.\",
@@ -7587,8 +7646,8 @@ end),
 -- @complexity O(1), with top O(top log top)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_rollover 4 lb:{chess} lb:{chess}:info lb:{chess}:2026 lb:{chess}:2026:info 86400000
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_rollover 4 lb:{chess}:all lb:{chess}:all:info lb:{chess}:2026 lb:{chess}:2026:info 86400000
 redis.register_function{
   function_name = 'lb_rollover',
   description = \"End a season: move a leaderboard's members to an archive, and leave it empty with the same options.\",
@@ -7660,7 +7719,7 @@ end),
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_score_at 2 lb:{chess} lb:{chess}:info 9000
+-- @example FCALL_RO lb_score_at 2 lb:{chess}:all lb:{chess}:all:info 9000
 redis.register_function{
   function_name = 'lb_score_at',
   description = \"Read the score at a percentile, interpolating linearly between adjacent members.\",
@@ -7716,8 +7775,8 @@ end),
 -- @complexity O(log N) with N members
 -- @flags none
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_submit 2 lb:{chess} lb:{chess}:info ann 1500
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_submit 2 lb:{chess}:all lb:{chess}:all:info ann 1500
 redis.register_function{
   function_name = 'lb_submit',
   description = \"Submit a score, and return the member's new and previous rank.\",
@@ -7774,18 +7833,23 @@ local op, at, boards = ARGV[1], 1, {}
 local bad = needs_keys(KEYS, 2, MAX_BATCH, 'those of each board') or needs(distinct(KEYS), 'a key is named twice') or needs_op(op)
   or needs(#ARGV > 1 and (#ARGV - 1) % 3 == 0 and (#ARGV - 1) / 3 <= MAX_BATCH, 'scores: up to 1000 of board member score')
 if bad then return bad end
+local rows = {}
+for i = 2, #ARGV, 3 do -- before NOBOARD, on which clients make the board
+  local row = {ARGV[i], ARGV[i + 1], score_of_text(ARGV[i + 2])}
+  bad = needs_text(row[2], 'member') or needs_score(row[3], 'score')
+    or needs(op ~= 'incr' or row[3] - row[3] == 0, 'an increment must be finite')
+  if bad then return bad end
+  rows[#rows + 1] = row
+end
 while at <= #KEYS do
   local b, size = open_board(KEYS, at, true)
   if not b then return size end
   boards[#boards + 1], at = b, at + size
 end
-local rows = {}
-for i = 2, #ARGV, 3 do
-  local row = {boards[whole(ARGV[i], 1, #boards)], ARGV[i + 1], score_of_text(ARGV[i + 2])}
-  bad = needs(row[1], 'a board must be a number from 1 to how many there are') or needs_text(row[2], 'member')
-    or needs_score(row[3], 'score') or needs(op ~= 'incr' or row[3] - row[3] == 0, 'an increment must be finite')
+for i = 1, #rows do
+  rows[i][1] = boards[whole(rows[i][1], 1, #boards)]
+  bad = needs(rows[i][1], 'a board must be a number from 1 to how many there are')
   if bad then return bad end
-  rows[#rows + 1] = row
 end
 
 for i = 1, #boards do limits(boards[i]) end
@@ -7815,7 +7879,7 @@ end),
 -- @complexity O(log N + count) with N members
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO lb_top 2 lb:{chess} lb:{chess}:info 10
+-- @example FCALL_RO lb_top 2 lb:{chess}:all lb:{chess}:all:info 10
 redis.register_function{
   function_name = 'lb_top',
   description = \"Read the highest-ranked rows of a leaderboard.\",
@@ -7851,8 +7915,8 @@ end),
 -- @complexity O(limit log N) with N members
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info
--- @example FCALL lb_trim 2 lb:{chess} lb:{chess}:info 1000 100
+-- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info
+-- @example FCALL lb_trim 2 lb:{chess}:all lb:{chess}:all:info 1000 100
 redis.register_function{
   function_name = 'lb_trim',
   description = \"Remove the lowest-ranked members and their metadata, down to a maximum size or a score threshold.\",
@@ -9146,7 +9210,7 @@ end),
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_mfill 2 cache:{cat}:1 cache:{cat}:2 load-1 60000 0 0 one 0 two 0
+-- @example FCALL cache_mfill 2 cache:{cat}:many:1 cache:{cat}:many:2 load-1 60000 0 0 one 0 two 0
 redis.register_function{
   function_name = 'cache_mfill',
   description = \"Store several loaded values, skipping each entry whose lease the caller has lost.\",
@@ -9190,7 +9254,7 @@ end),
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_mget_or_lease 2 cache:{cat}:1 cache:{cat}:2 load-1 5000
+-- @example FCALL cache_mget_or_lease 2 cache:{cat}:many:1 cache:{cat}:many:2 load-1 5000
 redis.register_function{
   function_name = 'cache_mget_or_lease',
   description = \"Read several entries like cache_get_or_lease, with a separate lease for each.\",
@@ -9327,7 +9391,7 @@ end),
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_tag_bump 1 tag:{shop}:prices 60000
+-- @example FCALL cache_tag_bump 1 cache:{shop}:tag:prices 60000
 redis.register_function{
   function_name = 'cache_tag_bump',
   description = \"Invalidate all entries that have any of the given tags.\",
@@ -9362,7 +9426,7 @@ end),
 -- @complexity O(t) with t tags
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO cache_tag_get 2 page:{shop}:17 tag:{shop}:prices
+-- @example FCALL_RO cache_tag_get 2 cache:{shop}:entry:17 cache:{shop}:tag:prices
 redis.register_function{
   function_name = 'cache_tag_get',
   description = \"Read a tagged entry. It is a miss if any of its tags was invalidated after it was stored.\",
@@ -9402,7 +9466,7 @@ end),
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
--- @example FCALL cache_tag_set 2 page:{shop}:17 tag:{shop}:prices value 60000
+-- @example FCALL cache_tag_set 2 cache:{shop}:entry:17 cache:{shop}:tag:prices value 60000
 redis.register_function{
   function_name = 'cache_tag_set',
   description = \"Store a tagged entry, unless any of its tags was invalidated after cache_tag_get returned the generations in seen.\",
@@ -9996,7 +10060,7 @@ end
 -- @complexity O(n) with n ids times hashes
 -- @flags none
 -- @since 0.1.0
--- @example FCALL bloom_add 2 seen:{clicks}:a seen:{clicks}:b 100000 7 3600000 click-1 click-2
+-- @example FCALL bloom_add 2 bloom:{clicks}:a bloom:{clicks}:b 100000 7 3600000 click-1 click-2
 redis.register_function{
   function_name = 'bloom_add',
   description = \"Add ids to a sliding Bloom filter, and report which are new. It uses constant memory, and may report a new id as seen.\",
@@ -10077,7 +10141,7 @@ end),
 -- @complexity O(n) with n ids times hashes
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO bloom_check 2 seen:{clicks}:a seen:{clicks}:b 100000 7 click-1 click-2
+-- @example FCALL_RO bloom_check 2 bloom:{clicks}:a bloom:{clicks}:b 100000 7 click-1 click-2
 redis.register_function{
   function_name = 'bloom_check',
   description = \"Test whether ids are in a sliding Bloom filter, without adding them.\",
@@ -10162,7 +10226,7 @@ end),
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
--- @example FCALL counter_decay 1 hot:{video7} 1 60000
+-- @example FCALL counter_decay 1 decay:{video7} 1 60000
 redis.register_function{
   function_name = 'counter_decay',
   description = \"Add to an exponentially decaying counter, which measures recent activity.\",
@@ -10239,7 +10303,7 @@ end),
 -- @complexity O(log N) with N items kept
 -- @flags none
 -- @since 0.1.0
--- @example FCALL hot_hit 2 hot:{keys} hot:{keys}:e user:7 1 100 60000
+-- @example FCALL hot_hit 2 hot:{keys} hot:{keys}:errors user:7 1 100 60000
 redis.register_function{
   function_name = 'hot_hit',
   description = \"Count an item in a fixed-size top-k sketch (the Space-Saving algorithm).\",
@@ -10298,7 +10362,7 @@ end),
 -- @complexity O(log N + n) with N items kept
 -- @flags no-writes
 -- @since 0.1.0
--- @example FCALL_RO hot_top 2 hot:{keys} hot:{keys}:e 10
+-- @example FCALL_RO hot_top 2 hot:{keys} hot:{keys}:errors 10
 redis.register_function{
   function_name = 'hot_top',
   description = \"Read the most frequent items of a top-k sketch.\",
@@ -10536,7 +10600,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_ack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1
+-- @example FCALL queue_ack 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1
 redis.register_function{
   function_name = 'queue_ack',
   description = \"Acknowledge a job as completed and remove it from the queue.\",
@@ -10577,7 +10641,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.3.0
--- @example FCALL queue_add 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
+-- @example FCALL queue_add 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_add',
   description = \"Enqueue a job, to run now or after a delay, unless its id is in use.\",
@@ -10607,7 +10671,7 @@ end),
 -- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use queue_lease.
--- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+-- @example FCALL queue_claim 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 redis.register_function{
   function_name = 'queue_claim',
   description = \"Lease up to n jobs, without lease numbers and without redelivering expired leases.\",
@@ -10635,7 +10699,7 @@ end),
 -- @complexity O(log N + n) with N dead jobs
 -- @flags no-writes
 -- @since 0.4.0
--- @example FCALL_RO queue_dead 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 0 100
+-- @example FCALL_RO queue_dead 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 0 100
 redis.register_function{
   function_name = 'queue_dead',
   description = \"List the dead jobs of a queue, oldest first.\",
@@ -10675,7 +10739,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_extend 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 30000
+-- @example FCALL queue_extend 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 30000
 redis.register_function{
   function_name = 'queue_extend',
   description = \"Renew the lease of a running job.\",
@@ -10711,7 +10775,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags no-writes
 -- @since 0.4.0
--- @example FCALL_RO queue_inspect 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x
+-- @example FCALL_RO queue_inspect 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead
 redis.register_function{
   function_name = 'queue_inspect',
   description = \"Count the jobs of a queue by state.\",
@@ -10746,7 +10810,7 @@ end),
 -- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
 -- @flags allow-oom
 -- @since 0.3.0
--- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+-- @example FCALL queue_lease 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 redis.register_function{
   function_name = 'queue_lease',
   description = \"Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.\",
@@ -10790,7 +10854,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
+-- @example FCALL queue_nack 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 1000
 redis.register_function{
   function_name = 'queue_nack',
   description = \"Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.\",
@@ -10836,7 +10900,7 @@ end),
 -- @flags none
 -- @since 0.1.0
 -- @deprecated Use queue_add.
--- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
+-- @example FCALL queue_push 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_push',
   description = \"Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.\",
@@ -10862,7 +10926,7 @@ end),
 -- @complexity O(n log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
+-- @example FCALL queue_reap 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 100
 redis.register_function{
   function_name = 'queue_reap',
   description = \"Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.\",
@@ -10893,7 +10957,7 @@ end),
 -- @complexity O(n log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
+-- @example FCALL queue_redrive 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 100 5
 redis.register_function{
   function_name = 'queue_redrive',
   description = \"Requeue up to n dead jobs, oldest first, each with more tries.\",
@@ -10934,7 +10998,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.4.0
--- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
+-- @example FCALL queue_retry 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 5
 redis.register_function{
   function_name = 'queue_retry',
   description = \"Requeue one dead job with more tries.\",

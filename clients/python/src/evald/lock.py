@@ -8,7 +8,8 @@ from types import TracebackType
 
 from redis.exceptions import RedisError
 
-from evald._lease import GRACE, RELEASE_TIMEOUT, VALIDITY
+from evald._lease import GRACE, VALIDITY
+from evald._release import release_with_retries
 from evald._tasks import within
 from evald.errors import LostError
 
@@ -46,14 +47,14 @@ class Lock:
             raise LostError("the lock was lost")
 
     def release(self) -> None:
-        """Gives the lock back. Raises LostError if it was not held any more."""
+        """Gives the lock back, and during an outage retries for 5 s. Raises LostError if it was not held any more."""
         lost = self._lost or not self._ended.is_set() and not self.held
         self._lost = lost
         self._ended.set()
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 within(GRACE, self._free)
-        if lost or not within(RELEASE_TIMEOUT, self._free):
+        if lost or not release_with_retries(self._free):
             raise LostError("the lock was lost before it was released")
 
     def __enter__(self) -> Lock:

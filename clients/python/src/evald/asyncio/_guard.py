@@ -59,6 +59,11 @@ def is_inconclusive(error: BaseException) -> bool:
     return isinstance(error, exceptions.ConnectionError) and bool(_DROPPED.search(str(error)))
 
 
+def is_full(error: BaseException) -> bool:
+    """Whether the server has refused a write for lack of memory or disk space."""
+    return type(error).__name__ == "OutOfMemoryError" or str(error).startswith(("OOM ", "MISCONF "))
+
+
 def is_outage(error: BaseException) -> bool:
     """Whether the server is unreachable or temporarily cannot serve.
 

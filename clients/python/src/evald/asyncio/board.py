@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, TypedDict, TypeVar
 from redis.exceptions import ResponseError
 
 from evald._keys import text
-from evald.errors import ConflictError
+from evald.errors import ConflictError, _BoardConflictError
+from evald.functions import ConflictError as ConflictReply
 from evald.values import Order, Page, Ranks, Row, Standing, Submission, Ties, Update
 
 if TYPE_CHECKING:
@@ -49,17 +50,10 @@ class Board:
     async def create(self) -> None:
         """Makes the board or, if it is there, gives it these options.
 
-        Other calls do it by themselves when there is none. An order or ties that are not stated stay the board's own.
+        The first score makes it too, but no other call changes its options. An order or ties that are not stated stay
+        the board's own.
         """
-        keys, found = await self._locate()
-        await self._functions.lb_create(
-            **keys,
-            order=self._order or (found.order if found else None) or "desc",
-            ranks=self._ranks,
-            ties=self._ties or (found.ties if found else None) or "name",
-            cap=self._cap,
-            expire_at=self._expire_at,
-        )
+        await self._create(*await self._locate())
 
     async def submit(
         self,
@@ -70,7 +64,8 @@ class Board:
         meta: str | None = None,
     ) -> Submission:
         """Submits a score; by default only a better one counts."""
-        r = await self._made(lambda keys: self._functions.lb_submit(**keys, member=member, score=score, op=op, meta=meta))
+        submit = self._functions.lb_submit
+        r = await self._made(lambda keys: submit(**keys, member=member, score=score, op=op, meta=meta), adds_score=True)
         return Submission(r.applied, r.score, _place(r.rank), _place(r.previous), r.total)
 
     async def top(self, count: int = 10) -> list[Row]:
@@ -119,21 +114,57 @@ class Board:
 
     async def remove(self, *members: str) -> int:
         """Removes members, and returns how many there were."""
-        return await self._made(lambda keys: self._functions.lb_remove(**keys, members=members))
+        try:
+            return await self._made(lambda keys: self._functions.lb_remove(**keys, members=members))
+        except ResponseError as error:
+            if "NOBOARD " not in str(error):
+                raise
+            return 0
 
-    async def _made(self, call: Callable[[_Keys], Awaitable[T]]) -> T:
-        """Makes a call again if the board had to be made first: then it has not run."""
+    async def _made(self, call: Callable[[_Keys], Awaitable[T]], *, adds_score: bool = False) -> T:
+        """Makes a call again if the board had no options: then it has not run.
+
+        In between it adopts a plain sorted set, or makes the board if the call adds a score.
+        """
+        try:
+            return await self._checked(call)
+        except ResponseError as error:
+            if "NOBOARD " not in str(error):
+                raise
+        keys, found = await self._locate()
+        if not found.order if found else adds_score:
+            try:
+                await self._create(keys, found, replace=False)
+            except ResponseError as error:
+                if "BADARG wrong number" not in str(error):
+                    raise
+                await self._create(keys, found)  # a library before 0.6.0, which this user may not upgrade
+        return await self._checked(call)
+
+    async def _create(self, keys: _Keys, found: functions.LbInspect | None, replace: bool | None = None) -> None:
+        try:
+            await self._functions.lb_create(
+                **keys,
+                order=self._order or (found.order if found else None) or "desc",
+                ranks=self._ranks,
+                ties=self._ties or (found.ties if found else None) or "name",
+                cap=self._cap,
+                expire_at=self._expire_at,
+                replace=replace,
+            )
+        except ConflictReply as error:
+            raise _BoardConflictError(*error.args) from None
+
+    async def _checked(self, call: Callable[[_Keys], Awaitable[T]]) -> T:
+        """Makes a call, unless the board contradicts the options."""
         keys = self._keys if self._opened else await self._open()
         try:
             return await call(keys)
         except ResponseError as error:
-            if "BADARG keys: the ranks of " in str(error):
-                have = "no dense" if self._ranks == "dense" else "dense"
-                raise ConflictError(f"CONFLICT board {self._name} has {have} ranks") from error
-            if "NOBOARD " not in str(error):
+            if "BADARG keys: the ranks of " not in str(error):
                 raise
-        await self.create()
-        return await call(keys)
+            have = "no dense" if self._ranks == "dense" else "dense"
+            raise ConflictError(f"CONFLICT board {self._name} has {have} ranks") from error
 
     async def _open(self) -> _Keys:
         keys, found = await self._locate()

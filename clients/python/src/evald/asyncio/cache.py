@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from evald._keys import namespace, tagged
 from evald._log import Log
-from evald.asyncio._guard import Guard, is_outage
+from evald.asyncio._guard import Guard, is_full, is_outage
 from evald.asyncio._tasks import Event, Flight, happens, pause
+from evald.functions import CacheGetOrLease
 from evald.values import Serializer, Time, ms
 
 if TYPE_CHECKING:
@@ -141,10 +142,9 @@ class Cache:
 
     async def _look(self, lookup: _Lookup) -> _Found:
         """Asks the server until there is a value or the lease to load one."""
-        read = self._functions.cache_get_or_lease
         while True:
             sent = next(self._clock)
-            r = await self._ask(lambda: read(entry=lookup.entry, owner=lookup.owner, lease=self._lease))
+            r = await self._ask(lambda: self._read(lookup))
             if r is None:
                 self._flight.start(lambda: self._abandon(lookup))  # the request may have taken the lease
                 return await self._load(lookup)
@@ -162,6 +162,18 @@ class Cache:
             if r.lease:
                 return await self._fill(lookup)
             await pause(min(r.wait, 20 + random.random() * 30))
+
+    async def _read(self, lookup: _Lookup) -> CacheGetOrLease:
+        """Reads an entry or takes its lease. A full server refuses that, but can still return a fresh entry."""
+        try:
+            return await self._functions.cache_get_or_lease(entry=lookup.entry, owner=lookup.owner, lease=self._lease)
+        except Exception as error:
+            if not is_full(error):
+                raise
+            r = await self._functions.cache_get_xfetch(entry=lookup.entry, beta=0)
+            if not r.fresh:
+                raise
+            return CacheGetOrLease("negative" if r.value is None else "hit", r.value, False, 0, r.version)
 
     async def _load(self, lookup: _Lookup) -> _Found:
         started = next(self._clock)

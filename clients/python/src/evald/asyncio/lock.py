@@ -11,7 +11,8 @@ from typing import Any
 from redis import VERSION
 from redis.exceptions import RedisError
 
-from evald._lease import GRACE, RELEASE_TIMEOUT, VALIDITY
+from evald._lease import GRACE, VALIDITY
+from evald.asyncio._release import release_with_retries
 from evald.asyncio._tasks import within
 from evald.errors import LostError
 
@@ -57,13 +58,13 @@ class Lock:
             raise LostError("the lock expired")
 
     async def release(self) -> None:
-        """Gives the lock back. Raises LostError if it was not held any more."""
+        """Gives the lock back, and during an outage retries for 5 s. Raises LostError if it was not held any more."""
         lost = self._lost or ("" if self._ended.is_set() or self.held else "the lock expired")
         self._end()
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 await within(GRACE, self._free)
-        if lost or not await within(RELEASE_TIMEOUT, self._free):
+        if lost or not await release_with_retries(self._free):
             raise LostError(lost or "the lock was lost before it was released")
 
     async def __aenter__(self) -> Lock:

@@ -78,8 +78,10 @@ class Sessions:
             raise TakenError(f"session not created: {r.outcome}")
         return Session(at.token, at.id, r.version, dict(fields), min(self._idle, self._absolute), tuple(r.ended))
 
-    async def get(self, token: str, *, touch: bool = True) -> Session | None:
+    async def get(self, token: str | None, *, touch: bool = True) -> Session | None:
         """Reads a session, and counts as a use of it if it may `touch` it. None if there is none, or it has ended."""
+        if token is None:  # no cookie
+            return None
         at = _Place.of(self._base, token)
         for _ in range(3):
             r = at and await self._functions.sess_read(
@@ -134,7 +136,7 @@ class Sessions:
             raise ConflictError("the session has ended")
         return session._replace(token=at.token, id=at.id, version=r.version)
 
-    async def destroy(self, token: str) -> bool:
+    async def destroy(self, token: str | None) -> bool:
         """Ends a session; False if there was none."""
         session = await self.get(token, touch=False)  # the token may be from before a rotation
         if session is None:
