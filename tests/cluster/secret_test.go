@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
@@ -241,4 +242,37 @@ func TestShardCrashBeforeRotation(t *testing.T) {
 	configure("new")
 	s.KillShard(t, s.Addr(1, 0))
 	s.AwaitWhole(t)
+}
+
+// Without a cluster-secret, a rewritten file must keep the password with which the nodes authenticate each other.
+func TestRewriteKeepsImplicitSecret(t *testing.T) {
+	t.Parallel()
+	c, dir := proctest.NewCluster(t, proctest.Build(t), 3), t.TempDir()
+	file := func(i int) string { return fmt.Sprint(dir, "/", i, ".conf") }
+	for i := range c.Addrs {
+		if err := os.WriteFile(file(i), []byte("requirepass old\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Start(t, i, "--config", file(i))
+	}
+	// A node that is catching up may close the connection.
+	await := func(password string, command ...string) {
+		proctest.Eventually(t, func() error {
+			client := respclient.New(proctest.DialWhenUp(t, c.Addrs[1]).Conn)
+			defer client.Close()
+			_, err := client.Do("AUTH", password)
+			if err == nil {
+				_, err = client.Do(command...)
+			}
+			return err
+		})
+	}
+	conn := proctest.DialWhenUp(t, c.Addrs[0])
+	conn.Await("OK", "AUTH old")
+	conn.AwaitMatch(`(?s)(state=online.*){2}`, "INFO replication")
+	await("old", "CONFIG", "SET", "requirepass", "new")
+	await("new", "CONFIG", "REWRITE")
+	c.Nodes[1].Kill()
+	c.Start(t, 1, "--config", file(1))
+	await("new", "SET", "k", "v")
 }

@@ -101,5 +101,8 @@ func TestDatesGuide(t *testing.T) {
 	must(t, err)
 	session := strings.NewReplacer("\n> ", "\n", "\nOK", "", "\n1) (integer) ", " => [", "\n2) \"", " ", "\"\n3) \"", " ", "\"\n", "]")
 	l.play(session.Replace(blocks[3]))
-	l.play("advance 390h59m59s999ms\nGET {ann}:used => 1\nadvance 1ms\nGET {ann}:used => nil") // February in Tokyo
+	const spend = "FCALL spend 2 {ann}:used {ann}:secret Asia/Tokyo 100\n"
+	l.play("advance 390h59m59s999ms\n" + spend + spend + "GET {ann}:used => 3") // the last millisecond of January in Tokyo
+	l.play("advance 1ms\n" + spend + spend + "GET {ann}:used => 2")
+	l.play("advance 672h1ms\nGET {ann}:used => nil")
 }
