@@ -19,7 +19,7 @@ type keyTemplate struct{ parameter, pattern string }
 func keyParameter(f scripts.Function, i int) string {
 	p, _, _ := scripts.At(f.Keys, i)
 	if family, _, _ := strings.Cut(f.Name, "_"); family != "rl" && family != "counter" {
-		return family + " " + p.Name
+		return family + " " + strings.Replace(p.Name, "entries", "entry", 1)
 	}
 	return f.Name + " " + p.Name
 }
