@@ -122,9 +122,11 @@ func (s *Server) configure() (err error) {
 		return err
 	}
 	s.opts.Dir = s.config.Dir // CONFIG SET does not move the data
-	if dir := s.config.Find("dir"); s.opts.OpenStore != nil {
+	switch dir := s.config.Find("dir"); {
+	case dir.Rewritten != nil: // shards share the file
+	case s.opts.OpenStore != nil:
 		dir.Rewritten = &s.opts.Dir
-	} else if s.opts.NoSave != "" && !dir.Given { // the directory may belong to another server
+	case s.opts.NoSave != "" && !dir.Given: // the directory may belong to another server
 		dir.Rewritten = &dir.Default
 	}
 	s.noteWithoutEffect()

@@ -28,6 +28,7 @@ type Draft struct {
 	lines   []draftLine
 	values  *Table         // what the old file sets
 	barrier map[string]int // by parameter: the index after the last include or loadmodule that sets or uses it
+	seen    map[string]int // how often the file includes a name
 	noAOF   bool           // an option says "appendonly no"
 }
 
@@ -39,7 +40,8 @@ type draftLine struct {
 // Edit reads the main file's current text, without its "user" lines. Lines that would stop a start become comments.
 // give applies a setting to a table: it is Table.Give, and knows "loadmodule". If old cannot be decoded, nothing of it stays.
 func (s *Sources) Edit(old string, give func(*Table, Setting) error) *Draft {
-	d := &Draft{values: New(engine.New(engine.Options{Random: func() uint64 { return 0 }})), barrier: map[string]int{}}
+	d := &Draft{values: New(engine.New(engine.Options{Random: func() uint64 { return 0 }})), barrier: map[string]int{},
+		seen: map[string]int{}}
 	for _, v := range s.settings {
 		if v.Name == "appendonly" {
 			d.noAOF = v.rank == fromOption && strings.EqualFold(strings.Join(v.Words, ""), "no")
@@ -49,34 +51,50 @@ func (s *Sources) Edit(old string, give func(*Table, Setting) error) *Draft {
 	for len(lines) > 0 && lines[len(lines)-1] == "" {
 		lines = lines[:len(lines)-1]
 	}
-	seen := map[string]int{} // how often the file has included a name
 	for _, text := range lines {
-		line := draftLine{text: text}
-		v, err := parseLine(text, "the file")
-		switch p := d.values.Expect(v.Name); {
-		case v.Name == "":
-		case v.Name == "user":
-			continue
-		case v.Name == "include" && len(v.Words) == 1:
-			name := v.Words[0]
-			d.HasIncludes = true
-			if read := s.included[name]; seen[name] < len(read) {
-				d.Included = append(d.Included, read[seen[name]]...)
-				d.keep(read[seen[name]], give) // the start has accepted them
-			}
-			seen[name]++
-			d.barrier["dir"] = len(d.lines) + 1 // relative includes start there
-		case p == nil:
-			err = d.keep([]Setting{v}, give)
-		default:
-			line.parameter, err = p.Name, give(d.values, v)
+		d.addLine(s, text, give)
+	}
+	// Copying the content of an option's include would hide later edits of it. But two includes cannot define the same user.
+	for _, name := range s.optionIncludes {
+		if d.seen[name] == 0 && !slices.ContainsFunc(s.included[name][0], d.defines) {
+			d.addLine(s, "include "+Quote(name), give)
 		}
-		if err != nil {
-			line = draftLine{text: "# " + text}
-		}
-		d.lines = append(d.lines, line)
 	}
 	return d
+}
+
+// defines reports whether v names a user or renames a command that the file's includes or renames already do.
+func (d *Draft) defines(v Setting) bool {
+	return (v.Name == "user" || v.Name == "rename-command") && slices.ContainsFunc(slices.Concat(d.Included, d.Renames), func(w Setting) bool {
+		return w.Name == v.Name && strings.EqualFold(w.Arguments()[0], v.Arguments()[0])
+	})
+}
+
+func (d *Draft) addLine(s *Sources, text string, give func(*Table, Setting) error) {
+	line := draftLine{text: text}
+	v, err := parseLine(text, "the file")
+	switch p := d.values.Expect(v.Name); {
+	case v.Name == "":
+	case v.Name == "user":
+		return
+	case v.Name == "include" && len(v.Words) == 1:
+		name := v.Words[0]
+		d.HasIncludes = true
+		if read := s.included[name]; d.seen[name] < len(read) {
+			d.Included = append(d.Included, read[d.seen[name]]...)
+			d.keep(read[d.seen[name]], give) // the start has accepted them
+		}
+		d.seen[name]++
+		d.barrier["dir"] = len(d.lines) + 1 // relative includes start there
+	case p == nil:
+		err = d.keep([]Setting{v}, give)
+	default:
+		line.parameter, err = p.Name, give(d.values, v)
+	}
+	if err != nil {
+		line = draftLine{text: "# " + text}
+	}
+	d.lines = append(d.lines, line)
 }
 
 // keep applies the settings of the next line, which a rewrite cannot change. Only a later line can override them.

@@ -37,6 +37,9 @@ type Sources struct {
 	settings []rankedSetting
 	dir      string                 // of the last "dir" line
 	included map[string][][]Setting // by the argument of the main file's includes: what each such line has read
+
+	optionIncludes []string // the absolute names that options include. A rewrite adds them to the main file, so included has them too
+	relative       int      // counts the includes with a relative name
 }
 
 // AddFile reads the main configuration file.
@@ -154,39 +157,57 @@ func (s *Sources) add(v Setting, r rank, within []string) error {
 		return nil
 	case len(v.Words) != 1:
 		return fmt.Errorf("%s: include: %w", v.Where, errWords)
-	case r != fromMainFile:
-		return s.include(v, r, within)
 	}
-	first := len(s.settings)
-	err := s.include(v, fromInclude, within)
+	return s.include(v, r, within)
+}
+
+// include reads the files that an "include" line names.
+func (s *Sources) include(v Setting, r rank, within []string) error {
+	name, paths, err := s.locate(v.Words[0])
+	if err != nil {
+		return fmt.Errorf("%s: include: %w", v.Where, err)
+	}
+	if !filepath.IsAbs(v.Words[0]) {
+		s.relative++
+	}
+	first, relative, inner := len(s.settings), s.relative, r
+	if r == fromMainFile {
+		inner = fromInclude
+	}
+	for _, path := range paths {
+		if bad := s.readFile(path, inner, within); bad != nil {
+			err = errors.Join(err, fmt.Errorf("%s: include: %w", v.Where, bad))
+		}
+	}
+	// The main file can take over an option's include if that means the same there: no pipe, and no relative includes within.
+	absolute, absErr := filepath.Abs(name)
+	lasting := absErr == nil && s.relative == relative && !strings.HasPrefix(absolute, "/dev/fd/") && absolute != "/dev/stdin" &&
+		!strings.HasPrefix(absolute, "/proc/")
+	if r == fromMainFile {
+		s.remember(v.Words[0], first)
+	} else if r == fromOption && len(within) == 0 && lasting {
+		s.optionIncludes = append(s.optionIncludes, absolute)
+		s.remember(absolute, first)
+	}
+	return err
+}
+
+// remember notes that including name has read the settings from index first on.
+func (s *Sources) remember(name string, first int) {
 	var read []Setting
-	for _, included := range s.settings[first:] {
-		read = append(read, included.Setting)
+	for _, v := range s.settings[first:] {
+		read = append(read, v.Setting)
 	}
 	if s.included == nil {
 		s.included = map[string][][]Setting{}
 	}
-	s.included[v.Words[0]] = append(s.included[v.Words[0]], read)
-	return err
-}
-
-// include reads the files that an "include" line names.
-func (s *Sources) include(line Setting, r rank, outer []string) error {
-	paths, err := s.locate(line.Words[0])
-	if err != nil {
-		return fmt.Errorf("%s: include: %w", line.Where, err)
-	}
-	for _, path := range paths {
-		if bad := s.readFile(path, r, outer); bad != nil {
-			err = errors.Join(err, fmt.Errorf("%s: include: %w", line.Where, bad))
-		}
-	}
-	return err
+	s.included[name] = append(s.included[name], read)
 }
 
 // locate returns one file that must exist, or any number that match a pattern. A relative name starts in the last "dir" so far,
 // as in Redis. If nothing is there, it starts in the working directory, which configurations for 0.5.0 rely on.
-func (s *Sources) locate(name string) ([]string, error) {
+// resolved is the name or pattern as seen from the working directory.
+func (s *Sources) locate(name string) (resolved string, paths []string, err error) {
 	dir := ""
 	if s.dir != "" && !filepath.IsAbs(name) {
 		dir = s.dir
@@ -197,17 +218,19 @@ func (s *Sources) locate(name string) ([]string, error) {
 	}
 	if strings.ContainsAny(name, "*?[") {
 		literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)
-		if paths, err := filepath.Glob(filepath.Clean(literal + name)); dir != "" && len(paths) > 0 {
-			return paths, err
+		resolved = filepath.Clean(literal + name)
+		if paths, err = filepath.Glob(resolved); dir == "" || len(paths) == 0 {
+			resolved = name
+			paths, err = filepath.Glob(name)
 		}
-		return filepath.Glob(name)
+		return resolved, paths, err
 	}
 	missing := func(path string) bool {
 		_, err := os.Lstat(path)
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	if missing(dir+name) && !missing(name) {
-		return []string{name}, nil
+		dir = ""
 	}
-	return []string{dir + name}, nil
+	return dir + name, []string{dir + name}, nil
 }

@@ -118,16 +118,18 @@ func newSettingsMix(r *rand.Rand) settingsMix {
 	m := settingsMix{files: map[string]string{}, keepFlags: r.IntN(2) == 0}
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	lines := map[string][]string{"main.conf": {"include i.conf", "include conf.d/*.conf", "# a comment", "user admin on >admin ~* &* +@all"},
-		"i.conf": {"include $HOME/nested.conf"}, "nested.conf": nil, "conf.d/a.conf": nil, "conf.d/b.conf": nil}
+		"i.conf": {"include $HOME/nested.conf"}, "nested.conf": nil, "conf.d/a.conf": nil, "conf.d/b.conf": nil, "flag.conf": nil}
 	names, flagged := slices.Sorted(maps.Keys(lines)), map[string]bool{}
 	place := func(key, name string, words ...string) {
 		file := pick(append(names, "main.conf", "flag", "flag")...)
+		flagged[key] = flagged[key] || m.keepFlags && strings.HasPrefix(file, "flag")
 		if file == "flag" {
-			m.flags, flagged[key] = append(append(m.flags, "--"+name), words...), m.keepFlags
+			m.flags = append(append(m.flags, "--"+name), words...)
 			return
 		}
 		lines[file] = append(lines[file], name+" "+strings.Trim(fmt.Sprintf("%q", words), "[]"))
 	}
+	m.flags = []string{"--include", "$HOME/flag.conf"}
 	values := mixedValues()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		for range r.IntN(4) {
@@ -147,12 +149,13 @@ func newSettingsMix(r *rand.Rand) settingsMix {
 			m.files[dir+name] = fmt.Sprintf("tcp-keepalive %d\n%s\n", 100+i, strings.Join(list, "\n"))
 		}
 	}
+	flagSetsAOF := slices.Contains(m.flags, "--appendonly") || strings.Contains(m.files["flag.conf"], "appendonly")
 	for range r.IntN(8) {
 		name, user := pick(slices.Sorted(maps.Keys(values))...), pick("default", "ann", "bob")
 		value := pick(values[name]...)
 		// appendonly is fixed at start. TestRewrite covers dir, and empty save points under --appendonly no.
 		skip := flagged[name] || name == "appendonly" || name == "dir" || name == "requirepass" && flagged["default"] ||
-			name == "save" && value == "" && slices.Contains(m.flags, "--appendonly") || name == "acl-pubsub-default" && m.keepFlags
+			name == "save" && value == "" && flagSetsAOF || name == "acl-pubsub-default" && m.keepFlags
 		if !skip {
 			m.commands = append(m.commands, []string{"CONFIG", "SET", name, value})
 		}
@@ -214,6 +217,9 @@ func TestRewriteAndRestart(t *testing.T) {
 			c, p := asAdmin(in.start(m.flags...)), asAdmin(peer.start(m.flags...))
 			same("the start, against Redis", in.observe(c), peer.observe(p))
 			for _, command := range m.commands {
+				if slices.Contains(command, "requirepass") { // Redis would skip an unchanged value: see docs/reference/compatibility.md
+					p.Do("CONFIG SET requirepass another")
+				}
 				c.Try(command[0], command[1:]...) // both refuse some
 				p.Try(command[0], command[1:]...)
 			}
@@ -254,6 +260,12 @@ func TestRewrite(t *testing.T) {
 		"a later edit": {"include i.conf", "requirepass old\nhz 20\nuser ann on >old", "",
 			[]string{"AUTH old => OK", "CONFIG REWRITE => OK", "requirepass new\nhz 30", "restart", "AUTH old => WRONGPASS...",
 				"AUTH ann old => WRONGPASS...", "AUTH new => OK", "CONFIG GET hz => [hz 30]"}},
+		"a later edit of a flag's include": {"", "requirepass old\nhz 20\nuser ann on >old\nrename-command ECHO A", "--include i.conf",
+			[]string{"AUTH old => OK", "CONFIG REWRITE => OK", "CONFIG REWRITE => OK", "restart", "AUTH old => OK", "CONFIG REWRITE => OK",
+				"requirepass new\nrename-command ECHO B", "restart", "AUTH ann old => WRONGPASS...", "AUTH new => OK",
+				"CONFIG GET hz => [hz 10]", "B x => x"}},
+		"a file that a flag includes again": {"include i.conf", "user ann on >p\nrename-command ECHO A", "--include i.conf",
+			[]string{"CONFIG REWRITE => OK", "restart", "A x => x", "AUTH ann p => OK"}},
 		"an edit that waits for the restart": {"include i.conf", "user ann on >old", "",
 			[]string{"requirepass new", "CONFIG REWRITE => OK", "restart", "GET k => NOAUTH...", "AUTH ann old => WRONGPASS..."}},
 		"an include from dir": {"dir data\ninclude ../i*.conf", "requirepass p", "", []string{"GET k => NOAUTH..."}},
