@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func TestMissingBoardLeavesOthersAlone(t *testing.T) {
@@ -77,6 +80,34 @@ func TestMergeWithMissingDays(t *testing.T) {
 		}
 		if got, err := boards[0].MergeFrom(ctx, Sum, nil, boards[1:]...); got != want || err != nil {
 			t.Fatalf("case %07b: got %d members (%v), want %d", bits, got, err, want)
+		}
+	}
+}
+
+// A key that is empty for a moment loses its TTL. With two members, that happens often.
+func TestBoardKeepsItsExpiry(t *testing.T) {
+	c, ctx, r := dial(t, Options{}), t.Context(), rand.New(rand.NewPCG(testseed.First(), 0))
+	for bits := range 8 {
+		o := BoardOptions{Ranks: []Ranks{Ordinal, Dense}[bits&1], FirstCome: bits&2 != 0, Cap: int64(bits / 4),
+			ExpireAt: time.Now().Add(time.Hour)}
+		b := NewBoard(c, name(), name(), o)
+		for step := range 60 {
+			var err error
+			switch member := fmt.Sprint(r.IntN(2)); r.IntN(8) {
+			case 0:
+				_, err = b.Remove(ctx, member)
+			case 1:
+				_, err = b.Trim(ctx, r.Int64N(2))
+			case 2:
+				_, err = b.Rollover(ctx, name(), time.Minute)
+			default:
+				_, err = b.Submit(ctx, member, float64(r.IntN(3)), Increment, "")
+			}
+			for _, key := range b.keys {
+				if ttl := c.rdb.TTL(ctx, key).Val(); err != nil || ttl == -1 {
+					t.Fatalf("%+v, step %d: got %v and the TTL %d for %s, want an expiry", o, step, err, ttl, key)
+				}
+			}
 		}
 	}
 }

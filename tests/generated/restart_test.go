@@ -2,6 +2,7 @@ package generated
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,18 +20,24 @@ func TestReleaseDuringRestart(t *testing.T) {
 			t.Errorf("%s, %s: got %s, want no error", name, op, got)
 		}
 	}
-	for _, name := range runnerNames {
-		runners[name] = startRunner(t, name, node.Addr)
-		ask(name, "connect", "", "app", fmt.Sprintf(`{"address": %q, "driverTimeout": 1500}`, node.Addr))
+	names := append([]string{"python with backoff", "asyncio with backoff"}, runnerNames...)
+	for _, name := range names {
+		option := `"driverTimeout": 1500`
+		language, sleeps := strings.CutSuffix(name, " with backoff")
+		if sleeps {
+			option = `"backoff": 60000`
+		}
+		runners[name] = startRunner(t, language, node.Addr)
+		ask(name, "connect", "", "app", fmt.Sprintf(`{"address": %q, %s}`, node.Addr, option))
 		ask(name, "connect.mutex", "app", "m", fmt.Sprintf(`{"name": %q}`, name))
 	}
-	for _, name := range runnerNames {
+	for _, name := range names {
 		ask(name, "mutex.acquire", "m", "lock", "{}")
 	}
 	node.Kill()
 	var releases sync.WaitGroup
 	defer releases.Wait()
-	for _, name := range runnerNames {
+	for _, name := range names {
 		releases.Go(func() { ask(name, "lock.release", "lock", "", "{}") })
 	}
 	time.Sleep(testwait.Workload(2200 * time.Millisecond))

@@ -12,6 +12,7 @@ from typing import Any
 
 import redis.asyncio
 from connections import dial
+from redis.backoff import ConstantBackoff
 from shared import ASYNCIO, done
 
 
@@ -33,7 +34,10 @@ async def main(directory: str, address: str) -> None:
     def connect(
         _: None, address: str = address, pool: int | None = None, driverTimeout: int | None = None, **options: Any
     ) -> Any:
-        limits: dict[str, float] = {"max_connections": pool} if pool else {}
+        limits: dict[str, Any] = {"max_connections": pool} if pool else {}
+        if "backoff" in options:  # the ms before redis-py's own retry
+            retry = importlib.import_module("redis.asyncio.retry" if ASYNCIO else "redis.retry")
+            limits["retry"] = retry.Retry(ConstantBackoff(options.pop("backoff") / 1000), 1)
         if driverTimeout:
             limits["socket_timeout"] = driverTimeout / 1000
         client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}", **limits)

@@ -10,3 +10,6 @@ RELEASE_TIMEOUT = 5.0
 
 RELEASE_PAUSE = 0.1
 """The seconds between two attempts of a release."""
+
+RELEASE_OVERLAP = 0.5
+"""The seconds without a result after which a release starts another attempt."""

@@ -6830,16 +6830,17 @@ end
 -- keeps its score keeps its place.
 local function put(b, member, score, old, name)
   if old == score then return name end
+  local former = b.first and name
   if b.first then
     local seq = redis.call('HINCRBY', b.stamps or b.info, b.stamps and '' or 'seq', 1)
-    if name then redis.call('ZREM', b.z, name) end
     name = string.format('%016.0f:', b.high and MAX_INT - seq or seq) .. member
     redis.call('HSET', b.stamps or b.info, b.stamps and member or 'f:' .. member, name)
   else
     name = member
   end
   redis.call('ZADD', b.z, show(score), name)
-  count_score(b, score, 1) -- first: a key that becomes empty loses its expiry
+  count_score(b, score, 1)
+  if former then redis.call('ZREM', b.z, former) end -- after adding: a key that becomes empty loses its expiry
   if old then count_score(b, old, -1) end
   return name
 end

@@ -28,9 +28,15 @@ class Lock:
     """
 
     def __init__(
-        self, fence: int, ttl: float, started: float, extend: Callable[[], bool], free: Callable[[], bool]
+        self,
+        fence: int,
+        ttl: float,
+        started: float,
+        extend: Callable[[], bool],
+        free: Callable[[], bool],
+        unique_token: bool = False,
     ) -> None:
-        self.fence = fence
+        self.fence, self._unique_token = fence, unique_token
         self._ttl, self._extend, self._free = ttl, extend, free
         self._until = started + ttl * VALIDITY  # counted from before the request
         self._lost = False
@@ -54,7 +60,7 @@ class Lock:
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 within(GRACE, self._free)
-        if lost or not release_with_retries(self._free):
+        if lost or not release_with_retries(self._free, self._unique_token):
             raise LostError("the lock was lost before it was released")
 
     def __enter__(self) -> Lock:

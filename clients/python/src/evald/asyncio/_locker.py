@@ -69,4 +69,5 @@ class Locker:
             raise
         if not got.held:
             return got.retry
-        return Lock(got.fence, self._ttl, started, lambda: self._extend(token, got.fence), lambda: self._release(token))
+        extend, free = lambda: self._extend(token, got.fence), lambda: self._release(token)
+        return Lock(got.fence, self._ttl, started, extend, free, unique_token=self._token is None)

@@ -37,8 +37,9 @@ class Lock:
         started: float,
         extend: Callable[[], Awaitable[bool]],
         free: Callable[[], Awaitable[bool]],
+        unique_token: bool = False,
     ) -> None:
-        self.fence = fence
+        self.fence, self._unique_token = fence, unique_token
         self._ttl, self._extend, self._free = ttl, extend, free
         self._ended = asyncio.Event()
         self._lost = ""
@@ -64,7 +65,7 @@ class Lock:
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 await within(GRACE, self._free)
-        if lost or not await release_with_retries(self._free):
+        if lost or not await release_with_retries(self._free, self._unique_token):
             raise LostError(lost or "the lock was lost before it was released")
 
     async def __aenter__(self) -> Lock:
