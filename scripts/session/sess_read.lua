@@ -35,12 +35,16 @@ if s and (idle < s.idle or s.created + abs < s.deadline) then
   idle = f[1] and s.idle or math.min(idle, s.idle)
   if idle < s.idle or s.created + abs < s.deadline then
     s.idle, s.deadline = idle, math.min(s.deadline, s.created + abs)
-    if math.min(used + idle, s.deadline) <= now then
+    s.expires = math.min(used + idle, s.deadline)
+    if s.expires <= now then
       end_session(sess, idx, 0)
       return false
     end
     redis.call('HSET', sess, '_i', int(idle), '_a', int(s.deadline))
-    s.expires = touch_session(sess, idx, s, used)
+    -- The expiry is set last: on Redis 7.0 the clock runs during a script, so PEXPIREAT can delete the key.
+    local reply = session_reply(sess, idx, s, touch, now)
+    if touch == 0 then touch_session(sess, idx, s, used) end
+    return reply
   end
 end
 return session_reply(sess, idx, s, touch, now)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/scripts"
 )
 
 // wantOld checks the beginning of a reply of 0.2.0.
@@ -83,5 +85,27 @@ func TestCacheBesideRelease(t *testing.T) {
 		c.wantOld("[wait nil ", old("cache_get_or_lease", entry, "e", day))
 		old("cache_invalidate", entry, "hard", day)
 		c.wantOld("[0 ", c.call("cache_fill", entry, "d", "late", day, 0, 0, 0))
+	})
+}
+
+// On Redis 7.0 the clock runs during a script. Here the shorter timeout ends between the script's TIME and its other commands.
+func TestSessionShortenedAtItsEnd(t *testing.T) {
+	eachServer(t, func(t *testing.T, c *caller) {
+		read, _, _ := scripts.LookupFunction("sess_read")
+		for touch, want := range []string{"[1 1 1000 599001 name Ann]", "[1 1000 1000 599001 name Ann]"} {
+			k := keys(fmt.Sprint("s:{u}:", touch), "s:{u}:idx")
+			c.call("sess_create", k, touch, 60_000, 600_000, 0, "oldest", "name", "Ann")
+			created, _ := c.rdb.HGet(ctx, k[0], "_c").Int64()
+			seen := (created + 999) * 1000
+			c.pass(1001)
+			late := strings.ReplaceAll(read.Script, "redis.call('TIME')", fmt.Sprintf("{'%d', '%d'}", seen/1e6, seen%1e6))
+			got, err := c.rdb.Eval(ctx, late, k, touch, 1000, 600_000).Result()
+			if err != nil || text(got) != want {
+				t.Errorf("touch %d: got %s, %v, want %s", touch, text(got), err, want)
+			}
+			if got := c.rdb.HExists(ctx, k[0], "name").Val(); got != (touch == 1) {
+				t.Errorf("touch %d: the session exists: got %v, want %v", touch, got, !got)
+			}
+		}
 	})
 }

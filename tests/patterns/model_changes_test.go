@@ -150,10 +150,17 @@ func TestModelChangedOnce(t *testing.T) {
 		return func() {
 			m.sometimes(2, 15)
 			ttl := pick[int64](m, 5, 20, 100)
-			if m.pass(0); expires-m.now()/1000 == ttl {
+			m.pass(0)
+			began := m.now() / 1000
+			if expires-began == ttl {
 				return // this looks like a countdown to the mark's end
 			}
 			got, now := m.timed("once", keys("once:{m}"), ttl)
+			if m.server.clock == 0 && now/1000 != began { // once reads no TIME, so the millisecond that it saw is unknown
+				m.rdb.Del(ctx, "once:{m}")
+				ran, expires = 0, 0
+				return
+			}
 			want := fmt.Sprintf("[0 %d]", min(ran+ttl, expires)-now/1000+1)
 			if now /= 1000; now > min(ran+ttl, expires) {
 				want, ran, expires = "[1 0]", now, max(expires, now+ttl)
