@@ -55,11 +55,13 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 
 // translate rewrites the peer's reply in the format that evald follows.
 func (c *comparer) translate(name string, want reply.Value) reply.Value {
-	switch {
-	case c.peer == redistest.Redis70 && (name[0] == 'z' || strings.HasPrefix(name, "bz")):
+	switch hasScores := name[0] == 'z' || strings.HasPrefix(name, "bz"); {
+	case c.peer == redistest.Redis70 && hasScores:
 		return mapTexts(want, shortScore)
 	case name == "zscan": // later versions still print 17 digits when they scan a large sorted set
-		return mapTexts(want, shortScore)
+		return mapTexts(mapTexts(want, shortScore), shortGrisu)
+	case hasScores:
+		return mapTexts(want, shortGrisu)
 	case c.peer == redistest.Redis88 && strings.HasPrefix(name, "geo"):
 		return mapTexts(want, fixedCoordinate)
 	case name == "increx": // evald rounds a RESP3 reply to a double, and Redis prints a long double
@@ -84,9 +86,21 @@ func mapTexts(v reply.Value, f func(string) string) reply.Value {
 	return v
 }
 
-// shortScore rewrites a number that was printed with %.17g in its shortest form, as Redis prints it since 7.2.
+// shortScore rewrites a number that was printed with %.17g in its shortest form.
 func shortScore(s string) string {
 	if f, err := strconv.ParseFloat(s, 64); err == nil && strconv.FormatFloat(f, 'g', 17, 64) == s {
+		return string(double.Append(nil, f))
+	}
+	return s
+}
+
+// shortGrisu rewrites a fraction with 16 or 17 digits in its shortest form. Redis 7.2 and later print with Grisu2, which misses that
+// form for about one number in a thousand. The value stays the same.
+func shortGrisu(s string) string {
+	mantissa, _, _ := strings.Cut(s, "e")
+	whole, decimals, isFraction := strings.Cut(mantissa, ".")
+	digits := len(strings.TrimLeft(whole+decimals, "-0"))
+	if f, err := strconv.ParseFloat(s, 64); err == nil && isFraction && (digits == 16 || digits == 17) {
 		return string(double.Append(nil, f))
 	}
 	return s
