@@ -323,7 +323,8 @@ func TestSimulateLoss(t *testing.T) {
 	list := []int{
 		1983,             // only a dropped copy has the handover that shows another copy to be outdated
 		3423, 6773, 9881, // a backup has been started, and a directory has a newer fragment of its slots
-		1438268741, // a failover undoes the release of a shard's last slots, while shard 0 is ahead
+		1438268741,                                     // a failover undoes the release of a shard's last slots, while shard 0 is ahead
+		1350334217, 1350354856, 1350354971, 1350356623, // an old copy has been started, and a later owner of its slot is dropped
 	}
 	for i := range *seeds {
 		list = append(list, *firstSeed+i)

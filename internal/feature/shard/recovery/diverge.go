@@ -9,7 +9,8 @@ package recovery
 //
 //   - A fork: two copies of one shard each have commits that the other lacks. Their lineages show it.
 //   - A missed handover: a copy owns a slot, and a copy of another shard has a handover of that slot from a time at which the first one
-//     was stopped. So a different copy of the first shard was running then, whether or not that one has survived.
+//     was stopped. So a different copy of the first shard was running then, whether or not that one has survived. A dropped
+//     copy that owned the slot at such a time shows the same. Owners that are not dropped need no evidence: their epochs order them.
 //
 // The operator's preference decides which side is kept. Without one the divergence is open, and the plan is only a suggestion.
 //
@@ -18,8 +19,10 @@ package recovery
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/shard/topo"
 )
 
@@ -69,9 +72,12 @@ func (p *planner) resolveDivergences() {
 
 	// If several copies show the same missed handover, the plan names the first. That should be one that is kept.
 	slices.SortStableFunc(ranked, func(a, b *Copy) int { return compareBools(p.isDropped(a), p.isDropped(b)) })
-	for _, c := range ranked {
-		for _, witness := range ranked {
-			p.resolveMissedHandover(c, witness)
+	for before := timeLimits(nil); before == nil || !maps.Equal(before, p.cutoff); { // a new cutoff is new evidence
+		before = maps.Clone(p.cutoff)
+		for _, c := range ranked {
+			for _, witness := range ranked {
+				p.resolveMissedHandover(c, witness)
+			}
 		}
 	}
 
@@ -128,15 +134,19 @@ func (p *planner) resolveFork(a, b *Copy) {
 }
 
 // findMissedHandover returns the start of the earliest downtime of c during which witness saw a handover of a slot that c owns.
-func findMissedHandover(c, witness *Copy) (stopped int64, found bool) {
+func (p *planner) findMissedHandover(c, witness *Copy) (stopped int64, found bool) {
 	if c.Shard == witness.Shard {
 		return 0, false
+	}
+	evidence := witness.handovers()
+	if cutoff, dropped := p.cutoff[witness]; dropped && witness.Epoch > c.Epoch && witness.sameSlotsSince(cutoff) {
+		evidence = append(evidence, &engine.Handover{Slots: witness.Slots, Time: cutoff})
 	}
 	for _, run := range c.Lineage {
 		if run.Epoch != c.Epoch { // its slots have changed since, so it may not have owned them then
 			continue
 		}
-		for _, h := range witness.handovers() {
+		for _, h := range evidence {
 			if run.From < h.Time && h.Time < run.At && c.Slots.Without(h.Slots) != c.Slots {
 				return run.From, true
 			}
@@ -145,10 +155,15 @@ func findMissedHandover(c, witness *Copy) (stopped int64, found bool) {
 	return 0, false
 }
 
+// sameSlotsSince reports whether the lineage shows that c has not gained or lost a slot after a time.
+func (c *Copy) sameSlotsSince(time int64) bool {
+	return slices.ContainsFunc(c.Lineage, func(run topo.Run) bool { return run.From <= time && run.Epoch == c.Epoch })
+}
+
 // resolveMissedHandover drops c if it has missed a handover that witness has, unless c runs or is preferred. The witness is never dropped
 // for that: it is of another shard, whose history is not in question.
 func (p *planner) resolveMissedHandover(c, witness *Copy) {
-	stopped, missed := findMissedHandover(c, witness)
+	stopped, missed := p.findMissedHandover(c, witness)
 	if !missed || c.Running {
 		return
 	}
@@ -160,7 +175,7 @@ func (p *planner) resolveMissedHandover(c, witness *Copy) {
 	} else {
 		p.cutoff.lower(c, stopped)
 	}
-	if !alreadyDropped { // otherwise the plan has reported c, and only its cutoff may be earlier
+	if !alreadyDropped && !slices.Contains(p.Divergences, d) { // otherwise the plan has reported c, and only its cutoff may be earlier
 		p.Divergences = append(p.Divergences, d)
 	}
 }

@@ -38,6 +38,11 @@ func TestHandoverRevealsOutdatedCopy(t *testing.T) {
 	// The real shard 0 continued first. It is compared last, after left has dropped right.
 	fork := topo.Run{ID: 7, From: 10, At: 12}
 
+	// A copy of shard 1 that had finished the move when it stopped at 30, and one that made it only after its start.
+	owner := target("owner", 103, nil, began, topo.Run{ID: 4, From: 30, At: 102, Epoch: 1})
+	lateOwner := target("owner", 103, nil, witness.Lineage...)
+	owner.Slots, owner.Epoch, lateOwner.Slots, lateOwner.Epoch = moved, 1, moved, 1
+
 	for name, c := range map[string]struct {
 		copies []Copy
 		prefer []string
@@ -56,6 +61,10 @@ func TestHandoverRevealsOutdatedCopy(t *testing.T) {
 		"the outdated copy is already dropped": {[]Copy{left, right, witness}, []string{"witness", "left"},
 			"witness 20, left|right 101, witness|left 10"},
 		"the earlier of two handovers counts": {[]Copy{left, twice}, []string{"twice"}, "twice 20, twice|left 10"},
+		"a dropped owner is a witness":        {[]Copy{old, owner, later}, []string{"later"}, "owner 30, later|owner 30, owner|old 10 open"},
+		"old is chosen over a dropped owner": {[]Copy{old, owner, later}, []string{"later", "old"},
+			"old 10, later|owner 30, old|owner 10"},
+		"a move after the cutoff is no evidence": {[]Copy{old, lateOwner, later}, []string{"later"}, "old 101, later|owner 30"},
 		"the copy that dropped another is dropped": {[]Copy{left, right, source("real", 20, first, fork)}, nil,
 			"real 20, left|right 101 open, real|left 10 open"},
 	} {
