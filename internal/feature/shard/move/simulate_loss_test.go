@@ -131,7 +131,7 @@ func (l *loss) plan() *recovery.Plan {
 		case err == nil && plan.Undecided(): // the operator knows that the started copies got no writes, and prefers newer data
 			l.seen["diverged"]++
 			order := slices.Clone(l.survivors)
-			slices.SortStableFunc(order, func(a, b survivor) int { return cmp.Compare(a.time, b.time) })
+			slices.SortStableFunc(order, func(a, b survivor) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.time, b.time)) })
 			for i, s := range order {
 				if s.Preference = i + 1; s.Lineage == nil {
 					s.Preference += len(order)
@@ -243,8 +243,7 @@ func (l *loss) verify() {
 			l.seen["survivor "+kind]++
 			onlyBackup = onlyBackup && s.Backup
 			for key, write := range writes {
-				deleted := s.keys[slot][key] == 0 // next to a backup, a fragment may bring it back
-				if l.acknowledged[write] && got.writes[slot][key] < write && !(s.Backup && deleted) {
+				if l.acknowledged[write] && got.writes[slot][key] < write && !l.deletedInBackup(slot, key, write) {
 					l.failf("lost: key %d of slot %d lacks write %d, which shard %d had %s", key, slot, write, s.Shard, kind)
 				}
 			}
@@ -253,6 +252,14 @@ func (l *loss) verify() {
 			l.verifyFragments(slot, got)
 		}
 	}
+}
+
+// deletedInBackup reports whether a backup has the key as deleted, by that write or a later one. A fragment may then bring it back.
+func (l *loss) deletedInBackup(slot, key, write int) bool {
+	return slices.ContainsFunc(l.survivors, func(s survivor) bool {
+		writes, kind := s.whole(slot)
+		return kind != "" && s.Backup && s.keys[slot][key] == 0 && writes[key] >= write
+	})
 }
 
 // misdated reports the exception that docs/operate/recovery.md states: a prepared copy has the time of a write that its source never
@@ -325,6 +332,9 @@ func TestSimulateLoss(t *testing.T) {
 		3423, 6773, 9881, // a backup has been started, and a directory has a newer fragment of its slots
 		1438268741,                                     // a failover undoes the release of a shard's last slots, while shard 0 is ahead
 		1350334217, 1350354856, 1350354971, 1350356623, // an old copy has been started, and a later owner of its slot is dropped
+		1350362228, // a deposed leader sends Prepare after its successor has written
+		1350386264, // the newer of two started copies has the slower clock
+		1350400984, // a fragment brings back a key that is deleted in a backup, and present in an older copy
 	}
 	for i := range *seeds {
 		list = append(list, *firstSeed+i)

@@ -43,6 +43,7 @@ type state struct {
 	keys    [simSlots][slotKeys]int
 	catalog uint64
 	time    int64
+	at      time.Duration // true time
 
 	// The number of each key's last write, in true order; and those numbers when an import was last prepared.
 	writes, prepared [simSlots][slotKeys]int
@@ -58,7 +59,6 @@ type operation struct {
 type entry struct {
 	state
 	op *operation
-	at time.Duration
 }
 
 type simShard struct {
@@ -123,38 +123,34 @@ func (w *world) delay(most time.Duration) time.Duration {
 // A node is a leader, and the Host of its Machine.
 type node struct {
 	*world
-	number   int
-	m        *Machine
-	clock    clock.Clock
-	sampled  time.Duration // when it last read the time of shard 0
-	live     state
-	log      []entry // not yet durable
-	synced   uint64
-	frozen   slots.Set
-	exporter *simExporter
-	flushes  int
-	held     time.Duration // a slow script runs until then
+	number    int
+	m         *Machine
+	clock     clock.Clock
+	sampled   time.Duration // when it last read the time of shard 0
+	live      state
+	log       []entry // not yet durable
+	synced    uint64
+	lastWrite int64 // a deposed leader does not see those of its successor
+	frozen    slots.Set
+	exporter  *simExporter
+	flushes   int
+	held      time.Duration // a slow script runs until then
 }
 
 func (n *node) write(op *operation) {
 	n.NowMicros()
-	n.log = append(n.log, entry{n.live, op, n.now})
+	n.lastWrite, n.live.at = n.live.time, n.now
+	n.log = append(n.log, entry{n.live, op})
 }
 
 func (n *node) RoundTrip() time.Duration     { return 0 }
 func (n *node) Uptime() time.Duration        { return n.now }
 func (n *node) Random() uint64               { return n.rng.Uint64() }
 func (n *node) Ownership() *engine.Ownership { return n.live.own }
+func (n *node) LastWrite() int64             { return n.lastWrite }
 func (n *node) Written() uint64              { return n.synced + uint64(len(n.log)) }
 func (n *node) Freeze(set *slots.Set)        { n.frozen = *set }
 func (n *node) Ended(s *Status)              { n.seen[string(s.State)]++ }
-
-func (n *node) LastWrite() int64 {
-	if len(n.log) > 0 {
-		return n.log[len(n.log)-1].time
-	}
-	return n.shards[n.number].durable.time
-}
 
 func (n *node) Catalog() uint64 {
 	if n.bug == "catalog ignored" {
@@ -447,7 +443,7 @@ func (w *world) tick(operator bool) {
 	for i := range w.shards {
 		s := &w.shards[i]
 		if s.leader == nil && !s.gone && w.chance(10) {
-			s.leader = &node{world: w, number: i, live: s.durable}
+			s.leader = &node{world: w, number: i, live: s.durable, lastWrite: s.durable.time}
 			s.leader.startClock()
 			s.leader.m = New(s.leader)
 		}
