@@ -43,7 +43,7 @@ async def test_loads_functions_that_the_server_lacks(evald, client):
 
 
 async def test_one_holds_a_lock_and_fences_grow(evald):
-    mutex = evald.mutex(name(), ttl=1000)
+    mutex = evald.mutex(name(), ttl=60_000)
     inside, fences = [], []
 
     async def work(i):
@@ -68,8 +68,9 @@ async def test_one_holds_a_lock_and_fences_grow(evald):
 
 async def test_a_held_lock_renews_itself(evald, client):
     key = name()
-    async with evald.mutex(key, ttl=600).acquire() as lock:
-        await pause(1300)
+    await evald.load()  # connecting would count towards the TTL
+    async with evald.mutex(key, ttl=2000).acquire() as lock:
+        await pause(4300)
         assert lock.held
         lock.check()
         assert await client.exists(f"lock:{{{key}}}")

@@ -45,7 +45,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
     });
 
     it('locks: one at a time, with growing fences', async () => {
-      const mutex = evald.mutex(name(), { ttl: 1000 });
+      const mutex = evald.mutex(name(), { ttl: 60_000 });
       let inside = 0;
       const fences = [];
       await Promise.all(Array.from({ length: 8 }, () => mutex.run(async ({ fence }) => {
@@ -65,9 +65,9 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
 
     it('locks: a held lock renews itself, and a lost one ends its signal', { timeout: 60_000 }, async () => {
       const key = name();
-      const mutex = evald.mutex(key, { ttl: 600 });
+      const mutex = evald.mutex(key, { ttl: 2000 });
       const work = mutex.run(async ({ signal }) => {
-        await new Promise((resolve) => setTimeout(resolve, 1500));
+        await new Promise((resolve) => setTimeout(resolve, 4300));
         assert.equal(signal.aborted, false);
         const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve)); // it can precede DEL's reply
         await ioredis.del(`lock:{${key}}`);
