@@ -116,9 +116,14 @@ func clusterAlerts(t *testing.T) {
 	p := startPrometheus(t, ports...)
 	write := func() { c.Do(c.Leader(t), "INCR", "n") }
 	follower := (c.Leader(t) + 1) % 3
-	p.fires(t, "EvaldFollowerBehind", func() { proctest.FillDisk(t, c.Dir(follower)) }, func() {
-		c.Do(c.Leader(t), "SET", "large", strings.Repeat(rand.Text(), 40_000)) // more than the follower's reserve takes
-	})
+	p.fires(t, "EvaldFollowerBehind", func() {
+		proctest.FillDisk(t, c.Dir(follower))
+		value := make([]byte, 500_000)
+		for range 10 { // more than the follower's reserve takes, even as a compressed snapshot
+			rand.Read(value)
+			c.Do(c.Leader(t), "SET", rand.Text(), string(value))
+		}
+	}, write)
 	p.fires(t, "EvaldPeerUnreachable", func() { p.fires(t, "EvaldFollowerSilent", c.Nodes[follower].Kill, nil) }, nil)
 	leader := c.Leader(t)
 	last := c.Nodes[3-leader-follower]
