@@ -38,6 +38,7 @@ func TestPlantedBugs(t *testing.T) {
 				t.Skip("builds a server: make serial")
 			}
 			l := newLab(t, buildWith(t, path, source))
+			l.planted = true
 			for i := range 5000 {
 				if result, _ := check(l.history(i, 3), *patience); result == porcupine.Illegal {
 					t.Logf("found by history %d", i)

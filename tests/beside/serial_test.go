@@ -70,6 +70,8 @@ type lab struct {
 	conns  []*respclient.Client
 
 	turns, waited int // beside scripts, and for them, in all processes so far
+
+	planted bool // the server has a bug, so its store may become corrupt
 }
 
 func newLab(t *testing.T, bin string) *lab {
@@ -83,7 +85,8 @@ func newLab(t *testing.T, bin string) *lab {
 	return l
 }
 
-func (l *lab) start() {
+// start reports whether the server has kept its store. Only one with a planted bug may get a new store.
+func (l *lab) start() (kept bool) {
 	for _, c := range l.conns {
 		if c != nil {
 			c.Close()
@@ -93,6 +96,12 @@ func (l *lab) start() {
 	var err error
 	if l.server, err = proctest.Run(l.bin, "--dir", l.dir, "--appendfsync", "always", "--set", "enable-debug-command=local"); err == nil {
 		err = l.server.Ready(2 * *patience)
+	}
+	if err != nil && l.planted && strings.Contains(err.Error(), " is corrupt: ") {
+		l.t.Log("the planted bug has corrupted the store")
+		l.dir = l.t.TempDir()
+		l.start()
+		return false
 	}
 	if err != nil {
 		l.t.Fatal(err)
@@ -114,6 +123,7 @@ func (l *lab) start() {
 	if *triggers {
 		l.watchEveryKey(c)
 	}
+	return true
 }
 
 func (l *lab) dial() *respclient.Client {
@@ -173,7 +183,7 @@ func (l *lab) ends() map[string]int {
 }
 
 // history lets all clients run their programs. The last operation reads every key. In one of so many histories as restarts
-// says, the server dies in between, when it has answered some of them.
+// says, the server dies in between, when it has answered some of them. The history is empty if the store was not kept.
 func (l *lab) history(number, restarts int) []porcupine.Operation {
 	r := rand.New(rand.NewPCG(l.seed, uint64(number)))
 	crash := restarts > 0 && number%restarts == restarts-1
@@ -230,8 +240,8 @@ func (l *lab) history(number, restarts int) []porcupine.Operation {
 		})
 	}
 	wg.Wait()
-	if crash {
-		l.start()
+	if crash && !l.start() {
+		return nil
 	}
 	sortByEnd(ops, l.ends()) // after a restart, they stay as they were answered
 	c := l.client(*clients)
