@@ -202,6 +202,7 @@ func TestCommitInBackground(t *testing.T) {
 		var direct, background time.Duration
 		for range 20 {
 			direct = max(direct, s.waitFor(s.write("k", "direct")))
+			synctest.Wait() // a late reply of the second follower would propose the next turn too
 			s.turn++
 			s.Batch().Set([]byte("k"), []byte("background"))
 			s.CommitInBackground(s.turn)

@@ -136,7 +136,7 @@ func TestSteppingDownDuringAProxyHandshake(t *testing.T) {
 // A proxied client that closes its sending side gets the replies of its whole pipeline, also if that ends with a protocol error.
 func TestHalfClosedPipelineGetsItsReplies(t *testing.T) {
 	const commands = 5000 // for several turns
-	for _, end := range []string{"", "*x\r\n"} {
+	for i, end := range []string{"", "", "*x\r\n"} {
 		c := newFakeCluster(t, 2, nil)
 		c.dial(0).until("OK", "SET n 0")
 		nc, err := c.nodes[1].Dial(1)
@@ -154,8 +154,15 @@ func TestHalfClosedPipelineGetsItsReplies(t *testing.T) {
 			s.housekeeping.next = s.clock.Uptime + 3_600_000 // halfClosedTimeout must not depend on the machine
 		})
 		c.hold()
-		io.WriteString(relay, strings.Repeat("INCR n\r\n", commands)+end)
-		relay.CloseWrite()
+		if pipeline := strings.Repeat("INCR n\r\n", commands) + end; i == 0 {
+			s.Do(func() { // through the relay, the end may arrive only after the last turn
+				s.arrived(arrival{c: client, data: []byte(pipeline)})
+				s.arrived(arrival{c: client})
+			})
+		} else {
+			io.WriteString(relay, pipeline)
+			relay.CloseWrite()
+		}
 		s.await(t, "the end of the input", func() bool { return client.inputDone || client.flags&closed != 0 })
 		c.release()
 		if got, _ := io.ReadAll(w.r); !strings.Contains(string(got), fmt.Sprint(":", commands, "\r\n")) {

@@ -112,7 +112,7 @@ func (m mutation) overlay(t *testing.T, source string) string {
 	return overlay
 }
 
-// run runs the mutation's test with further flags of go test. Only the test's own verdict counts as passing or failing.
+// run runs the mutation's test with further flags of go test. Only its own verdict, or a runtime error while it runs, counts.
 func (m mutation) run(t *testing.T, flags ...string) (outcome string, output []byte) {
 	pattern := "^" + strings.ReplaceAll(m.test, "/", "$/^") + "$"
 	args := append([]string{"test", "-vet=off", "-v", "-failfast", "-run", pattern}, flags...)
@@ -124,6 +124,8 @@ func (m mutation) run(t *testing.T, flags ...string) (outcome string, output []b
 		return "fails", output
 	case bytes.Contains(output, []byte("--- PASS: "+m.test+" (")):
 		return "passes", output
+	case bytes.Contains(output, []byte("=== RUN   "+m.test+"\n")) && bytes.Contains(output, []byte("\npanic: runtime error: ")):
+		return "fails", output // a panic on another goroutine leaves no verdict
 	case bytes.Contains(output, []byte("[build failed]")):
 		return "does not compile", output
 	}
