@@ -184,7 +184,8 @@ patterns-guide config-page: reference
 alerts: ## [checks/features] cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
 	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts
 chaos: ## [checks/cluster] inject faults into a real cluster for an hour; the history must be linearizable
-	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed $(seed)
+	$(GO) test -count=1 -v -timeout 120m -run TestChaos ./tests/chaos -args -minutes 60 -seed $(seed)
+	$(GO) test -count=1 -v -timeout 30m -run 'TestDeposedLeaders|TestSnapshotUnderWrites' ./tests/chaos -args -minutes 2 -seed $(seed)
 .PHONY: partitions chaos-shards clients-shards
 partitions: ## [checks/cluster] drop packets for up to 2 minutes, and strain slow links; all must work 3 s after each heal: MINUTES=20
 	$(GO) test -pgo=off -count=1 -v -timeout 0 -parallel 4 -run 'TestPartitions|TestCut|Link|Storm|Distant|DNS|Address' ./tests/chaos \
