@@ -44,16 +44,19 @@ type Keyspace interface {
 // duration, which leaves 1% for the error of the monotonic clock.
 const slew = 10
 
+// firstUptime is UptimeNanos at the start.
+const firstUptime = int64(time.Second)
+
 // New returns a clock that follows the system's clocks. If test is not nil, it takes the place of both.
 func New(test func() int64) Clock {
-	c := Clock{UptimeNanos: int64(time.Second)}
+	c := Clock{UptimeNanos: firstUptime}
 	c.Use(test)
 	return c
 }
 
 // Simulated returns a clock that follows read.
 func Simulated(read Source) Clock {
-	c := Clock{UptimeNanos: int64(time.Second)}
+	c := Clock{UptimeNanos: firstUptime}
 	c.use(read, nil)
 	return c
 }

@@ -122,14 +122,25 @@ func TestFollowerContinuesFromTheLeadersTime(t *testing.T) {
 }
 
 func TestLeaderWaitsForShownTimesAfterAnOutage(t *testing.T) {
-	m := newMachine()
-	m.Join(&group{m: m})
-	m.stamp = epoch / 1000
-	if m.pass(99 * time.Millisecond); m.MayLead(&m.keyspace, 100_000) {
-		t.Error("it leads with a time that clients may have seen")
+	for _, known := range []bool{false, true} { // a restarted sole voter can hear an old sample from a non-voting replica
+		m := newMachine()
+		m.Join(&group{m: m, known: known})
+		m.stamp = epoch / 1000
+		if m.pass(99 * time.Millisecond); m.MayLead(&m.keyspace, 100_000) {
+			t.Errorf("known %v: it leads with a time that clients may have seen", known)
+		}
+		if m.pass(time.Millisecond); !m.MayLead(&m.keyspace, 100_000) {
+			t.Errorf("known %v: it does not lead after the window", known)
+		}
 	}
-	if m.pass(time.Millisecond); !m.MayLead(&m.keyspace, 100_000) {
-		t.Error("it does not lead after the window")
+}
+
+func TestLeadershipTransferDoesNotWait(t *testing.T) {
+	m := newMachine()
+	m.Join(&group{m: m, known: true})
+	m.pass(time.Second)
+	if m.stamp = m.Micros; !m.MayLead(&m.keyspace, 100_000) {
+		t.Error("a follower that knows the leader's time waits for the window")
 	}
 }
 

@@ -44,9 +44,13 @@ func (c *Clock) Known() bool { return c.group == nil || c.leads || c.known }
 
 // MayLead ticks, and reports whether an elected server can continue from its time. Clients of earlier leaders may have seen
 // times up to window us after the keyspace's timestamp, so it must wait until those have passed.
+//
+// The group's estimate covers those times, except right after a start: a sole voter is elected at once, and what a non-voting
+// replica reports may be much older than what the voter's previous process has shown.
 func (c *Clock) MayLead(ks Keyspace, window int64) bool {
 	c.Tick(ks)
-	return c.group == nil || c.stopped || c.waits == 0 && (c.known || c.Micros >= ks.Timestamp()+window)
+	covered := c.known && c.UptimeNanos-firstUptime >= window*1000
+	return c.group == nil || c.stopped || c.waits == 0 && (covered || c.Micros >= ks.Timestamp()+window)
 }
 
 func (c *Clock) followGroup(ks Keyspace) {
