@@ -41,11 +41,14 @@ func (n *network) send(from, to int, m *raftpb.Message) {
 		if n.w.chance(n.slow) {
 			late = n.w.between(0, slowest)
 		}
-		if n.links.rate != 0 {
+		tcp, receiver := n.links.rate != 0, n.w.numbers[to].process
+		if tcp {
 			late = n.links.delay(n.w.now, from, to, m)
 		}
 		n.w.after(late, func() {
-			if !n.cut[from][to] {
+			if tcp && receiver != n.w.numbers[to].process { // a connection's backlog of seconds does not reach the next process
+				n.w.note("reset     %d -> %d  %s, sent %v ago", from, to, describe(m), late)
+			} else if !n.cut[from][to] {
 				n.deliver(to, m)
 			}
 		})
