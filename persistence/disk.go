@@ -10,6 +10,8 @@ package persistence
 //	1/4 unit      deletions are refused too. FLUSHALL still fits
 //	1/16 unit     a replica takes no more entries
 //
+// The ballast and a replica's entries also give way to a new manifest (manifest.go).
+//
 // Only another program can take the disk below the reserve for long. If it takes the last byte, commits wait (failstop.go).
 
 import (
@@ -133,10 +135,10 @@ func (d *disk) uncommitted() int64 {
 	return m.free - m.unflushed - d.recent(m)
 }
 
-// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, and a new
-// manifest, which very long keys or members can make large.
+// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, what
+// roomForCompaction leaves for the manifest, and as much again for the edits that accumulate until its next rotation.
 func (t *Tables) reserve() int64 {
-	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + 2*t.compactor.bounds.Load()
+	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + 4*t.manifestBytes()
 }
 
 // resumeAt returns the free space at which refused writes are taken again.
@@ -152,8 +154,17 @@ func (t *Tables) headroom() int64 {
 	return room
 }
 
-// roomForTables returns how much of so much free space a flush or compaction may take. The rest is for the WAL and the manifest.
-func (d *disk) roomForTables(free int64) int64 { return max(free-d.unit()/2, free/2, 0) }
+// roomForTables returns how much of so much free space a flush may take. The rest is for the WAL and the manifest.
+func (t *Tables) roomForTables(free int64) int64 {
+	free = t.usable(free)
+	return max(free-t.disk.unit()/2, free/2, 0)
+}
+
+// roomForCompaction leaves space for the manifest's edits too. A compaction frees nothing while a checkpoint holds its input, and must
+// not take the space of a flush then.
+func (t *Tables) roomForCompaction(free int64) int64 {
+	return t.roomForTables(free - t.manifestBytes())
+}
 
 // Room returns how many bytes of rows the disk has room for: of writes that add data, and of those that only remove some. 0 means that
 // they are refused. Any goroutine may call it, and it never waits.
@@ -218,12 +229,12 @@ func (t *Tables) check(ballast bool) {
 	d.checking.Lock()
 	defer d.checking.Unlock()
 	m := t.measureDisk()
-	if m.free < d.unit()/2 && d.ballast.Load() {
+	if t.usable(m.free) < d.unit()/2 && d.ballast.Load() {
 		t.diskFull()
 		m = d.measured.Load()
 	}
-	if m.free < d.unit()/16 || m.free >= d.unit()/4 {
-		d.full.Store(m.free < d.unit()/16)
+	if room := t.usable(m.free); room < d.unit()/16 || room >= d.unit()/4 {
+		d.full.Store(room < d.unit()/16)
 	}
 	switch free := m.free - m.unflushed; {
 	case free+m.compacted < t.reserve():

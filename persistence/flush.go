@@ -81,18 +81,18 @@ func (t *Tables) flush(w *writeBuffer) error {
 // the tables without writing them, because only that shows how well the rows compress.
 func (t *Tables) checkRoom(w *writeBuffer, rows []rowHead, ranges []keyRange) error {
 	d := &t.disk
-	if most := int64(w.size) + int64(len(*t.compactor.boundaries.Load())+1)*fileBlock; most <= d.roomForTables(t.measureDisk().free) {
+	if most := int64(w.size) + int64(len(*t.compactor.boundaries.Load())+1)*fileBlock; most <= t.roomForTables(t.measureDisk().free) {
 		return nil
 	}
 	trial := t.newTableWriter(w, ranges)
 	trial.dry = true
-	if trial.write(w, rows); trial.written > d.roomForTables(t.measureDisk().free) {
+	if trial.write(w, rows); trial.written > t.roomForTables(t.measureDisk().free) {
 		t.diskFull()
 	}
-	if trial.written <= d.roomForTables(d.measured.Load().free) {
+	if trial.written <= t.roomForTables(d.measured.Load().free) {
 		return nil
 	}
-	t.applier.needed.Store(trial.written + min(trial.written, d.unit()/2))
+	t.applier.needed.Store(trial.written + min(trial.written, d.unit()/2) + t.manifestBytes())
 	return noRoom(t.applier.needed.Load())
 }
 

@@ -157,6 +157,9 @@ func (s *Store) open() error {
 		if found, err = s.inspect(); err != nil {
 			return err
 		}
+		if s.measureDisk().free < s.reserve() {
+			s.removeOldManifests()
+		}
 	}
 	if err := s.openPebble(false); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -210,6 +211,7 @@ func (t *Tables) openPebbleAs(readOnly bool) (err error) {
 	if err == nil {
 		b := existingBoundaries(levels[0])
 		t.compactor.boundaries.Store(&b)
+		t.compactor.bounds.Store(newSurvey(levels, math.MaxUint64, b, new(liveRows)).bounds)
 		t.pebbleMetrics.Store(t.db.Metrics())
 	}
 	return err
@@ -337,7 +339,7 @@ func (t *Tables) openError(err error) error {
 }
 
 // neededToOpen returns the free space that a start needs: for a new manifest and, in a store of an old format, a flush of the WAL.
-func (t *Tables) neededToOpen() int64 { return 2<<20 + t.applier.needed.Load() }
+func (t *Tables) neededToOpen() int64 { return 2<<20 + max(t.manifestBytes(), t.applier.needed.Load()) }
 
 // pebbleFormat is the format of Pebble's files. It is part of the store format, because nodes exchange these files as snapshots, and an
 // older release must be able to read them. TestPebbleFormat keeps a new version of Pebble from changing it.

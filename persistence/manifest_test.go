@@ -1,0 +1,91 @@
+package persistence
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/evald/evald/engine"
+)
+
+// longKeys returns a closed store whose manifest takes several MB, and its data.
+func longKeys(t *testing.T) (*smallFS, Options, *engine.Keyspace) {
+	fs := newSmallFS(vfs.NewMem(), 1<<30)
+	o := spaceOptions(t, fs)
+	o.BallastBytes = -1
+	c := newChurn(t, o, 1)
+	for range 16 {
+		c.begin()
+		c.ks.DB(0).SetString(randomBytes(c.rng, 200<<10), []byte("v"), engine.NoTTL)
+		c.ks.End()
+		c.commit()
+	}
+	mustClose(t, c.s)
+	mustClose(t, mustOpen(t, o)) // the previous manifest now lists every table too
+	return fs, o, c.ks
+}
+
+func TestOpenOnFullDiskRemovesOldManifests(t *testing.T) {
+	fs, o, want := longKeys(t)
+	fs.size.Store(filesBytes(fs, "") + 256<<10)
+	for start := range 3 {
+		s := mustOpen(t, o)
+		if s.manifestBytes() < 4<<20 {
+			t.Fatalf("the manifest has only %d bytes", s.manifestBytes())
+		}
+		if mustLoad(t, s).Digest() != want.Digest() {
+			t.Fatalf("start %d has changed the data", start)
+		}
+		mustClose(t, s)
+	}
+}
+
+func TestOpenAsksForEnoughSpaceForTheManifest(t *testing.T) {
+	fs, o, _ := longKeys(t)
+	fs.size.Store(1)
+	said := make(chan string, 2)
+	stuck := o
+	stuck.Fatal = func(line string) { said <- line; select {} } // Pebble calls it on a goroutine of its own
+	go func() {
+		_, err := Open(stuck)
+		said <- fmt.Sprint(err)
+	}()
+	line := <-said
+	m := regexp.MustCompile(`free at least (\d+) MB`).FindStringSubmatch(line)
+	if m == nil {
+		t.Fatalf("Open on a full disk: %s", line)
+	}
+	desc, err := pebble.Peek(fs.PathJoin(o.Dir, "store"), fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	current, err := fs.Stat(desc.ManifestFilename)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if asked, _ := strconv.ParseInt(m[1], 10, 64); asked<<20 < current.Size() {
+		t.Errorf("Open asks for %d MB, and the manifest has %d bytes", asked, current.Size())
+	}
+}
+
+func TestRoomIsLeftForTheManifest(t *testing.T) {
+	fs, o, _ := longKeys(t)
+	o.SyncEvery = 0
+	s := mustOpen(t, o)
+	defer mustClose(t, s)
+	defer fs.size.Store(1 << 30)
+	manifest := s.manifestBytes()
+	for free, full := range map[int64]bool{manifest: true, manifest + o.MemTableSize: false} {
+		fs.size.Store(filesBytes(fs, "") + free)
+		if s.checkDisk(); s.Full() != full {
+			t.Errorf("with %d bytes free and a manifest of %d, Full() = %v, want %v", free, manifest, s.Full(), full)
+		}
+		if flush, compaction := s.roomForTables(free), s.roomForCompaction(free); flush > free-manifest || compaction > 0 {
+			t.Errorf("of %d free bytes, a flush may take %d and a compaction %d; the manifest needs %d", free, flush, compaction, manifest)
+		}
+	}
+}
