@@ -242,22 +242,30 @@ func (s *service) pipeline(commands ...[]string) []result {
 	return results
 }
 
-// lacksMajority reports whether one node of a group has stopped, and another one reports a full disk. Writes that are in flight then wait
-// for either to return.
+// lacksMajority reports whether one node of a group has stopped, and a follower reports a full disk or waits for a snapshot that does not
+// fit. Writes that are in flight then wait for either to return. So does the leader's INFO, which is why all nodes are asked at once.
 func (s *service) lacksMajority() bool {
-	stopped, full := false, false
+	running, full := 0, make(chan bool, len(s.nodes))
 	for i, p := range s.nodes {
 		select {
 		case <-p.Done:
-			stopped = true
 		default:
-			if s.group != nil && i != s.leader() {
-				info, _ := s.group.Do(i, "INFO", "persistence")
-				full = full || strings.Contains(info, "store_refusing_writes:1")
+			if running++; s.group == nil {
+				return false
 			}
+			go func() {
+				info, _ := s.group.Do(i, "INFO", "persistence", "replication")
+				full <- strings.Contains(info, "role:slave") && (strings.Contains(info, "store_refusing_writes:1") ||
+					strings.Contains(info, "still catching up") && strings.Contains(p.Log(), "more free space"))
+			}()
 		}
 	}
-	return stopped && full
+	for range running {
+		if <-full {
+			return running < len(s.nodes)
+		}
+	}
+	return false
 }
 
 // do runs a command that may be repeated. Only a group may need several attempts, while its leader changes.
