@@ -63,7 +63,7 @@ func (t *Tables) situation() situation {
 		free += d.measured.Load().unflushed
 	}
 	return situation{unit: d.unit(), buffer: int64(t.applier.capacity), idle: t.compactor.idle.Load(),
-		headroom: t.headroom(), room: t.roomForCompaction(free)}
+		headroom: t.headroom(), room: t.roomForTables(free)}
 }
 
 // survey adjusts the boundaries, examines the tables and publishes the result. The caller holds live.mu.

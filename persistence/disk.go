@@ -135,8 +135,8 @@ func (d *disk) uncommitted() int64 {
 	return m.free - m.unflushed - d.recent(m)
 }
 
-// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, what
-// roomForCompaction leaves for the manifest, and as much again for the edits that accumulate until its next rotation.
+// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, a new manifest,
+// and the edits of the current one, which can take three times as much before its rotation.
 func (t *Tables) reserve() int64 {
 	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + 4*t.manifestBytes()
 }
@@ -154,16 +154,10 @@ func (t *Tables) headroom() int64 {
 	return room
 }
 
-// roomForTables returns how much of so much free space a flush may take. The rest is for the WAL and the manifest.
+// roomForTables returns how much of so much free space a flush or compaction may take. The rest is for the WAL and the manifest.
 func (t *Tables) roomForTables(free int64) int64 {
 	free = t.usable(free)
 	return max(free-t.disk.unit()/2, free/2, 0)
-}
-
-// roomForCompaction leaves space for the manifest's edits too. A compaction frees nothing while a checkpoint holds its input, and must
-// not take the space of a flush then.
-func (t *Tables) roomForCompaction(free int64) int64 {
-	return t.roomForTables(free - t.manifestBytes())
 }
 
 // Room returns how many bytes of rows the disk has room for: of writes that add data, and of those that only remove some. 0 means that

@@ -81,7 +81,8 @@ func (t *Tables) flush(w *writeBuffer) error {
 // the tables without writing them, because only that shows how well the rows compress.
 func (t *Tables) checkRoom(w *writeBuffer, rows []rowHead, ranges []keyRange) error {
 	d := &t.disk
-	if most := int64(w.size) + int64(len(*t.compactor.boundaries.Load())+1)*fileBlock; most <= t.roomForTables(t.measureDisk().free) {
+	spare := t.roomForTables(t.measureDisk().free) - int64(w.size) - int64(len(*t.compactor.boundaries.Load())+1)*fileBlock
+	if spare >= 4*int64(w.size) || spare >= mostManifestGrowth(w, rows) {
 		return nil
 	}
 	trial := t.newTableWriter(w, ranges)

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -84,8 +85,25 @@ func TestRoomIsLeftForTheManifest(t *testing.T) {
 		if s.checkDisk(); s.Full() != full {
 			t.Errorf("with %d bytes free and a manifest of %d, Full() = %v, want %v", free, manifest, s.Full(), full)
 		}
-		if flush, compaction := s.roomForTables(free), s.roomForCompaction(free); flush > free-manifest || compaction > 0 {
-			t.Errorf("of %d free bytes, a flush may take %d and a compaction %d; the manifest needs %d", free, flush, compaction, manifest)
+		if tables, entries := s.roomForTables(free), s.RoomForEntries(); max(tables, 2*entries) > free-manifest {
+			t.Errorf("of %d free bytes, tables may take %d and entries %d, but the manifest needs %d", free, tables, entries, manifest)
 		}
+	}
+}
+
+func TestFlushCountsItsEntriesInTheManifest(t *testing.T) {
+	fs := newSmallFS(vfs.NewMem(), 1<<30)
+	o := spaceOptions(t, fs)
+	o.BallastBytes, o.SyncEvery, o.MemTableSize = -1, 0, 4<<20
+	c := newChurn(t, o, 1)
+	defer mustClose(t, c.s)
+	defer fs.size.Store(1 << 30)
+	c.begin()
+	c.ks.DB(0).SetString(randomBytes(c.rng, 1<<20), []byte("v"), engine.NoTTL)
+	c.ks.End()
+	c.commit()
+	fs.size.Store(filesBytes(fs, "") + 4<<20) // the table fits, but not with its key in this manifest and the next
+	if err := c.s.Checkpoint("copy"); !errors.As(err, new(noRoom)) {
+		t.Errorf("a flush without room for the manifest: %v", err)
 	}
 }

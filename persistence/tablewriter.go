@@ -36,7 +36,7 @@ type tableWriter struct {
 	dry      bool       // it only counts
 	paths    []string
 	unsynced []vfs.File // finished tables that the disk is writing. Synced together, they share one commit of the journal
-	written  int64      // disk space of the finished tables
+	written  int64      // disk space of the finished tables, and of their entries in the manifest
 	err      error      // the first
 	sampler
 
@@ -158,6 +158,9 @@ func (w *tableWriter) end(next []byte) {
 	}
 	if err := w.table.Close(); w.err == nil {
 		w.err = err
+	}
+	if table, err := w.table.Metadata(); err == nil {
+		w.written += manifestGrowth(table)
 	}
 	if w.file.f != nil {
 		w.unsynced = append(w.unsynced, w.file.f)

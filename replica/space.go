@@ -17,7 +17,7 @@ import (
 // neither sets nor reads: Reject is low, and LogTerm is growth plus 1. Releases up to 0.3.0 leave LogTerm 0.
 type space struct {
 	low              bool  // this node would refuse writes as the leader
-	growth, removals int64 // see persistence.Tables.Room
+	growth, removals int64 // see persistence.Tables.Room and RoomForEntries
 	throttled        bool  // this node's tables take rows slowly, so that their compactions keep up
 	reports          map[uint64]spaceReport
 	refusing         int64 // since when this follower has had no room for the leader's entries; 0: it has taken some since
@@ -196,6 +196,7 @@ func (c *core) setFull(full bool) {
 // measuredTables are Tables that know how much their disk can take.
 type measuredTables interface {
 	Room() (growth, removals int64)
+	RoomForEntries() int64
 	SetUnapplied(bytes int64)
 	Throttles() bool
 	Quit()
@@ -206,7 +207,8 @@ type measuredTables interface {
 func (n *Node) exchangeSpace() {
 	if t := n.measured; t != nil {
 		t.SetUnapplied(n.core.unapplied())
-		n.core.space.growth, n.core.space.removals = t.Room()
+		n.core.space.growth, _ = t.Room()
+		n.core.space.removals = t.RoomForEntries()
 		n.core.space.throttled = t.Throttles()
 		if !n.core.space.current {
 			n.core.majorityGrowth()
