@@ -108,9 +108,16 @@ func (h *history) run(seed uint64) {
 
 // catchUp waits until every node has all entries, also one that has filled its disk and lacks room even for a small snapshot.
 func (h *history) catchUp() {
+	state := ""
+	defer func() {
+		if h.t.Failed() {
+			h.t.Log("the leader's last report:\n", state)
+		}
+	}()
 	h.within(recoveryTime, "the followers to catch up", func() bool {
 		h.disconnect() // its node may have stepped down, and would describe itself
-		return strings.Count(h.do("INFO", "replication").String(), "has everything") == len(h.nodes)-1
+		state = h.do("INFO", "replication").String()
+		return strings.Count(state, "has everything") == len(h.nodes)-1
 	})
 	for _, p := range h.nodes {
 		h.counts["rejoins"] += strings.Count(p.Log(), "joining as a new node")

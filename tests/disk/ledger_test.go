@@ -78,6 +78,7 @@ func (l *ledger) record(w write, r result, disturbed bool) bool {
 	case r.unknown() && (disturbed || l.group != nil):
 		e.may, e.expiring = append(e.may, w.after), e.expiring || w.expires
 	case r.redirected() && l.group != nil:
+	case r.is("ERR Script killed") && (disturbed || l.group != nil): // a shutdown or step-down has stopped a preempted script
 	case r.refused() && !w.removes:
 	default:
 		l.t.Fatalf("%s: %v", brief(w.commands[len(w.commands)/2]), r.err)
