@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestShebangsAsRedis has first lines that Redis reads as C does, with the replies of redis-server 7.0.15.
@@ -47,7 +49,7 @@ func within(limit time.Duration, what string, f func()) {
 
 // checkShebang holds what is true of every shebang: reading it ends, and what is read is no more than what was there.
 func checkShebang(t *testing.T, line string) {
-	within(15*time.Second, fmt.Sprintf("%.100q", line), func() {
+	within(testwait.Timeout, fmt.Sprintf("%.100q", line), func() {
 		words, _ := splitQuoted(line)
 		size := 0
 		for _, w := range words {
