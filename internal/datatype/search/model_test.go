@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -327,6 +328,9 @@ func (m *model) run(t *testing.T, turns int) {
 }
 
 func TestAgainstFullScan(t *testing.T) {
+	// Writes inside queries make ever new stacks. The heap profiler keeps them all, and visits each at every garbage collection.
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = 0
 	byGraph := 0
 	for seed := range testseed.Range(*seeds) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
