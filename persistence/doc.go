@@ -43,7 +43,8 @@
 //     therefore says exactly which commits the tables have.
 //   - A range delete in an ingested table covers older tables, but not the rows of its own ingestion.
 //   - A writable Open removes files named temporary.*.dbtmp, and tables that the manifest lacks. So we inspect a store read-only first.
-//   - Only the manifest that Peek names is needed. Open and each rotation write a new one before they remove an old one (manifest.go).
+//   - Only the manifest that Peek names is needed. Open and each rotation write a new one before they remove any file (manifest.go),
+//     and they tolerate that an obsolete file is gone.
 //   - The encoding of a batch (package batchrepr) is stable. WAL records, Raft entries and the archive use it.
 //   - Logger.Fatalf must not return, or Pebble reports a lost write as successful.
 //   - Compact takes every table that overlaps the range, and in level 0 also those that overlap these. It does not wait 30 s

@@ -7,10 +7,14 @@ package persistence
 // follower's log leave room for it.
 
 import (
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/internal/base/files"
 )
@@ -45,18 +49,74 @@ func mostManifestGrowth(w *writeBuffer, rows []rowHead) (bytes int64) {
 	return bytes
 }
 
-// removeOldManifests makes room for the manifest of a start. Pebble keeps the previous one for debugging, and removes an unfinished one
-// only after it has written another. The store must be closed, and have passed its inspection.
-func (t *Tables) removeOldManifests() {
-	desc, err := pebble.Peek(t.dir, t.fs)
-	// After a crash, the marker that names the current manifest may not be durable yet.
-	if err != nil || !desc.Exists || files.SyncDir(t.fs.OpenDir, t.dir) != nil {
-		return // Open reports it
+// manifestFS makes room for each new manifest on a nearly full disk. Pebble keeps the previous one for debugging, and removes it, or an
+// unfinished one, only after it has written another.
+type manifestFS struct {
+	vfs.FS
+	t *Tables
+}
+
+func (f manifestFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if t := f.t; t.opened.Load() && isManifest(f.PathBase(name)) && f.PathDir(name) == t.dir && t.lacksReserve() {
+		if current := t.currentManifest(); current != "" {
+			t.removeFiles(func(name string) bool { return isManifest(name) && name != current })
+		}
 	}
+	return f.FS.Create(name, c)
+}
+
+func (f manifestFS) Unwrap() vfs.FS { return f.FS }
+
+func isManifest(name string) bool { return strings.HasPrefix(name, "MANIFEST-") }
+
+func (t *Tables) lacksReserve() bool { return t.measureDisk().free < t.reserve() }
+
+// currentManifest returns the name of the manifest in use, or "" if that cannot be read.
+func (t *Tables) currentManifest() string {
+	desc, err := pebble.Peek(t.dir, t.fs)
+	if err != nil || !desc.Exists {
+		return ""
+	}
+	return t.fs.PathBase(desc.ManifestFilename)
+}
+
+// tableFiles returns the names of the tables that the manifest lists.
+func (t *Tables) tableFiles() (map[string]bool, error) {
+	levels, err := t.db.SSTables()
+	names := map[string]bool{}
+	for _, table := range slices.Concat(levels...) {
+		names[fmt.Sprintf("%06d.sst", uint64(table.BackingSSTNum))] = true
+	}
+	return names, err
+}
+
+// removeLeftovers makes room for the manifest of a start. It removes the other manifests, and the tables of a compaction that a crash
+// has interrupted, which Pebble would remove only afterwards. The store must be closed, and have passed its inspection.
+func (t *Tables) removeLeftovers(tables map[string]bool) error {
+	current := t.currentManifest()
+	if current == "" {
+		return nil // Open reports it
+	}
+	// After a crash, the manifest's last edit and the marker that names it may not be durable yet.
+	manifest, err := t.fs.Open(t.fs.PathJoin(t.dir, current))
+	if err == nil {
+		err = errors.Join(manifest.Sync(), manifest.Close(), files.SyncDir(t.fs.OpenDir, t.dir))
+	}
+	if err != nil {
+		return t.openError(err)
+	}
+	t.removeFiles(func(name string) bool {
+		return isManifest(name) && name != current || strings.HasSuffix(name, ".sst") && !tables[name]
+	})
+	return nil
+}
+
+// removeFiles ignores errors, because the new manifest may fit without that space.
+func (t *Tables) removeFiles(obsolete func(name string) bool) {
 	names, _ := t.fs.List(t.dir)
 	for _, name := range names {
-		if strings.HasPrefix(name, "MANIFEST-") && name != t.fs.PathBase(desc.ManifestFilename) {
-			_ = t.fs.Remove(t.fs.PathJoin(t.dir, name)) // the start may fit without this space
+		if obsolete(name) {
+			_ = t.fs.Remove(t.fs.PathJoin(t.dir, name))
 		}
 	}
 }

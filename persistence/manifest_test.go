@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // longKeys returns a closed store whose manifest takes several MB, and its data.
@@ -42,6 +43,52 @@ func TestOpenOnFullDiskRemovesOldManifests(t *testing.T) {
 			t.Fatalf("start %d has changed the data", start)
 		}
 		mustClose(t, s)
+	}
+}
+
+func TestOpenOnFullDiskRemovesTablesOfAnInterruptedCompaction(t *testing.T) {
+	fs, o, want := longKeys(t)
+	desc, err := pebble.Peek("d/store", fs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names, _ := fs.List("d/store")
+	for _, name := range names { // the previous manifest's space now belongs to a table that no manifest lists
+		if path := fs.PathJoin("d/store", name); isManifest(name) && path != desc.ManifestFilename {
+			if err := fs.Rename(path, "d/store/900000.sst"); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	fs.size.Store(filesBytes(fs, "") + 256<<10)
+	s := mustOpen(t, o)
+	defer mustClose(t, s)
+	if mustLoad(t, s).Digest() != want.Digest() {
+		t.Error("the start has changed the data")
+	}
+}
+
+func TestRotationOnFullDiskRemovesThePreviousManifest(t *testing.T) {
+	fs, o, _ := longKeys(t)
+	s := mustOpen(t, o)
+	defer mustClose(t, s)
+	defer fs.size.Store(1 << 30)
+	fs.size.Store(filesBytes(fs, "") + 1<<20)
+	first, rotated := s.currentManifest(), make(chan error, 1)
+	go func() { // edits, as a compaction makes them
+		var err error
+		for err == nil && s.currentManifest() == first {
+			err = errors.Join(s.db.Delete([]byte("!none"), pebble.NoSync), s.db.Flush())
+		}
+		rotated <- err
+	}()
+	testwait.For(t, "a new manifest", func() bool { return len(rotated) > 0 || s.disk.blocked.Load() > 0 })
+	if s.disk.blocked.Load() > 0 {
+		t.Error("the new manifest waits for space")
+		fs.size.Store(1 << 30)
+	}
+	if err := <-rotated; err != nil {
+		t.Error(err)
 	}
 }
 

@@ -157,9 +157,6 @@ func (s *Store) open() error {
 		if found, err = s.inspect(); err != nil {
 			return err
 		}
-		if s.measureDisk().free < s.reserve() {
-			s.removeOldManifests()
-		}
 	}
 	if err := s.openPebble(false); err != nil {
 		return err
@@ -215,7 +212,7 @@ func makeLock(dir string) {
 }
 
 // inspect checks the store read-only, and returns what its WAL has. It must come first, because a writable Pebble deletes every table
-// that a corrupt manifest omits.
+// that a corrupt manifest omits. On a nearly full disk, it then makes room for the start.
 func (s *Store) inspect() (found logContents, err error) {
 	if err := s.openPebble(true); err != nil {
 		return found, err
@@ -223,11 +220,18 @@ func (s *Store) inspect() (found logContents, err error) {
 	if err = s.checkFormat(); err == nil {
 		found, err = s.readLog()
 	}
+	var tables map[string]bool
+	if err == nil && s.lacksReserve() {
+		tables, err = s.tableFiles()
+	}
 	closed := errors.Join(s.db.Close(), s.health.Close())
 	s.cache.Unref()
 	s.db, s.health, s.cache = nil, nil, nil
 	if err == nil && closed != nil {
 		err = s.openError(closed)
+	}
+	if err == nil && tables != nil {
+		err = s.removeLeftovers(tables)
 	}
 	return found, err
 }

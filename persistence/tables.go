@@ -363,7 +363,7 @@ func MaxFiles() int {
 }
 
 func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
-	watched, health := vfs.WithDiskHealthChecks(failStop{t.FS(), t}, 5*time.Second, nil, func(info vfs.DiskSlowInfo) {
+	watched, health := vfs.WithDiskHealthChecks(failStop{manifestFS{t.FS(), t}, t}, 5*time.Second, nil, func(info vfs.DiskSlowInfo) {
 		t.counters.slowDisk.Add(1)
 		t.opts.Log.Warn("disk is slow", "waits", info.String())
 	})

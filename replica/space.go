@@ -241,6 +241,6 @@ func (n *Node) SnapshotRoom() (bytes int64, low bool) {
 	if n.measured == nil {
 		return unlimited, false
 	}
-	growth, removals := n.measured.Room()
-	return 2 * min(removals, unlimited/2), growth == 0 // rows need space twice, and a snapshot's files once
+	growth, _ := n.measured.Room()
+	return 2 * min(n.measured.RoomForEntries(), unlimited/2), growth == 0 // rows need space twice, and a snapshot's files once
 }

@@ -80,7 +80,7 @@ func (s *service) close() {
 	s.disconnect()
 	if s.t.Failed() {
 		for i, dir := range s.dirs {
-			usage, _ := proctest.Command("sh", "-c", `cd "$0" && df -k . && du -ak . | sort -rn | head -20`, dir).CombinedOutput()
+			usage, _ := proctest.Command("sh", "-c", `cd "$0" && df -k . && du -ak . | sort -rn | head -80`, dir).CombinedOutput()
 			s.t.Logf("the disk of node %d:\n%s", i, usage)
 		}
 	}
