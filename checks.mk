@@ -100,8 +100,8 @@ faults: ## [checks/durability] EIO and ENOSPC at every file-system call, 20,000 
 	  $(GO) test -count=1 -timeout 60m -run EveryFault ./persistence -args -every-fault -fault-parts 16 -fault-part $$part; done
 .PHONY: disk
 disk: ## [checks/durability] random histories that fill small disks, on one server and in a cluster: SEEDS=100; needs root to mount them
-	$(GO) test -pgo=off -count=1 -v -timeout 240m ./tests/disk -args -every-case -steps 300 -member-bytes 500000 -seed $(seed) \
-	  -servers $(or $(SEEDS),100) -groups $(or $(SEEDS),100)
+	$(GO) test -pgo=off -count=1 -v -timeout 240m -parallel 5 ./tests/disk -args -every-case -steps 300 -member-bytes 500000 \
+	  -seed $(seed) -servers $(or $(SEEDS),100) -groups $(or $(SEEDS),100)
 lua-conformance: ## [checks/scripting] recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
 lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1

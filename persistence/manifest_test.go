@@ -138,6 +138,18 @@ func TestRoomIsLeftForTheManifest(t *testing.T) {
 	}
 }
 
+func TestCompactionCountsItsEntriesInTheManifest(t *testing.T) {
+	for keyBytes, fits := range map[int]bool{10: true, 500 << 10: false} {
+		table := pebble.SSTableInfo{TableInfo: pebble.TableInfo{Size: 100 << 10}} // long keys can compress well
+		table.Smallest.UserKey, table.Largest.UserKey = make([]byte, keyBytes), make([]byte, keyBytes)
+		s := newSurvey([][]pebble.SSTableInfo{{table}}, 0, nil, new(liveRows))
+		now := situation{unit: 1 << 20, buffer: 1 << 20, room: 1 << 20, forced: true}
+		if chosen := now.choose(s) != nil; chosen != fits {
+			t.Errorf("with keys of %d bytes and room for 1 MB: compaction %v, want %v", keyBytes, chosen, fits)
+		}
+	}
+}
+
 func TestFlushCountsItsEntriesInTheManifest(t *testing.T) {
 	fs := newSmallFS(vfs.NewMem(), 1<<30)
 	o := spaceOptions(t, fs)

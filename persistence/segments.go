@@ -92,6 +92,7 @@ type segment struct {
 	keyRange
 	bytes, live int64
 	bottom      int64  // bytes in the bottom level
+	bounds      int64  // see survey.bounds
 	level0      int    // tables
 	tombstones  int64  // above the bottom level, in the tables whose statistics Pebble has read
 	last        []byte // the highest key at which a table above the bottom level begins or enters; nil: there is none
@@ -99,6 +100,7 @@ type segment struct {
 	linked      bool   // a table of level 0 continues in the next segment
 
 	gain, cost int64 // the bytes that its compaction frees and writes
+	listing    int64 // about what the new tables take in the manifest: in its edit, and again in the next manifest
 }
 
 // A survey is the state of the tables at one moment.
@@ -147,9 +149,11 @@ func (s *survey) add(t *pebble.SSTableInfo, level int, b boundaries) {
 		last--
 	}
 	s.newest = max(s.newest, t.LargestSeqNum)
-	s.bounds += int64(len(t.Smallest.UserKey) + len(t.Largest.UserKey))
+	bounds := int64(len(t.Smallest.UserKey) + len(t.Largest.UserKey))
+	s.bounds += bounds
 	for i := first; i <= last; i++ {
 		g, share := &s.segments[i], int64(t.Size)/int64(last-first+1)
+		g.bounds += bounds / int64(last-first+1)
 		if g.bytes += share; level == bottomLevel {
 			g.bottom += share
 			continue
@@ -170,12 +174,14 @@ func price(group []segment) {
 	var all segment
 	for _, g := range group {
 		all.bytes, all.live, all.bottom, all.middle = all.bytes+g.bytes, all.live+g.live, all.bottom+g.bottom, all.middle || g.middle
+		all.bounds += g.bounds
 	}
 	for i := range group {
 		g := &group[i]
 		if g.gain, g.cost = all.bytes-all.live, all.live; all.middle {
 			g.cost = min(all.live, all.bytes-all.bottom+g.live)
 		}
+		g.listing = int64(2 * float64(all.bounds) * float64(g.cost) / float64(all.bytes+1))
 	}
 }
 
@@ -213,7 +219,7 @@ func (c situation) choose(s *survey) *segment {
 	var deepest, cheapest, old, oversized, littered *segment
 	for i := range s.segments {
 		g := &s.segments[i]
-		if g.last == nil || g.cost > c.room {
+		if g.last == nil || g.cost+g.listing > c.room {
 			continue
 		}
 		if deepest == nil || g.level0 > deepest.level0 {
