@@ -174,6 +174,8 @@ func (t *Tables) copyTo(to string, newest uint64) (err error) {
 			err = panicked(p)
 		}
 	}()
+	t.copying.Store(true)
+	defer t.copying.Store(false)
 	if err := t.db.Checkpoint(to); err != nil {
 		return err
 	}

@@ -58,7 +58,8 @@ type manifestFS struct {
 
 func (f manifestFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if t := f.t; t.opened.Load() && isManifest(f.PathBase(name)) && f.PathDir(name) == t.dir && t.lacksReserve() {
-		if current := t.currentManifest(); current != "" {
+		// A checkpoint copies the manifest that was current at its beginning.
+		if current := t.currentManifest(); current != "" && !t.copying.Load() {
 			t.removeFiles(func(name string) bool { return isManifest(name) && name != current })
 		}
 	}

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/testwait"
@@ -68,20 +71,44 @@ func TestOpenOnFullDiskRemovesTablesOfAnInterruptedCompaction(t *testing.T) {
 	}
 }
 
+// rotateManifest makes edits, as compactions do, until Pebble has written a new manifest.
+func rotateManifest(s *Store) (err error) {
+	for first := s.currentManifest(); err == nil && s.currentManifest() == first; {
+		err = errors.Join(s.db.Delete([]byte("!none"), pebble.NoSync), s.db.Flush())
+	}
+	return err
+}
+
+func TestCheckpointKeepsItsManifest(t *testing.T) {
+	fs, o, _ := longKeys(t)
+	var s *Store
+	var once sync.Once
+	o.FS = errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) (err error) {
+		if op.Kind == errorfs.OpLink && strings.HasSuffix(op.Path, ".sst") {
+			once.Do(func() {
+				fs.size.Store(filesBytes(fs, "") + s.reserve()*3/4)
+				defer fs.size.Store(1 << 30)
+				err = errors.Join(rotateManifest(s), rotateManifest(s))
+			})
+		}
+		return err
+	}))
+	s = mustOpen(t, o)
+	defer mustClose(t, s)
+	before := s.currentManifest()
+	if err := s.Checkpoint("copy"); err != nil || s.currentManifest() == before {
+		t.Errorf("a checkpoint beside rotations from %s to %s: %v", before, s.currentManifest(), err)
+	}
+}
+
 func TestRotationOnFullDiskRemovesThePreviousManifest(t *testing.T) {
 	fs, o, _ := longKeys(t)
 	s := mustOpen(t, o)
 	defer mustClose(t, s)
 	defer fs.size.Store(1 << 30)
 	fs.size.Store(filesBytes(fs, "") + 1<<20)
-	first, rotated := s.currentManifest(), make(chan error, 1)
-	go func() { // edits, as a compaction makes them
-		var err error
-		for err == nil && s.currentManifest() == first {
-			err = errors.Join(s.db.Delete([]byte("!none"), pebble.NoSync), s.db.Flush())
-		}
-		rotated <- err
-	}()
+	rotated := make(chan error, 1)
+	go func() { rotated <- rotateManifest(s) }()
 	testwait.For(t, "a new manifest", func() bool { return len(rotated) > 0 || s.disk.blocked.Load() > 0 })
 	if s.disk.blocked.Load() > 0 {
 		t.Error("the new manifest waits for space")

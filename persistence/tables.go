@@ -44,6 +44,7 @@ type Tables struct {
 	failed   atomic.Bool // Fatal was called: nothing is acknowledged any more
 	quitting atomic.Bool // Close was called: no write waits for disk space any more
 	outdated atomic.Bool // see SkipLastFlush
+	copying  atomic.Bool // Pebble is making a checkpoint
 	failing  func()      // wakes the goroutines that wait for the committer
 	stop     chan struct{}
 	done     sync.WaitGroup
