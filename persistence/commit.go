@@ -392,13 +392,13 @@ func (s *Store) tick(n int) {
 
 // seal appends an empty commit to an idle WAL. Each record says up to which earlier one the WAL was synced, so corruption of the last
 // real commit is then not mistaken for a torn write, which a start would drop silently. The record also lets released files be
-// removed.
+// removed, which is its only use on a full disk.
 func (s *Store) seal() {
 	w := &s.wal
 	newest := w.Newest()
 	rests := newest == w.newest && !w.Unsynced()
 	w.newest = newest
-	if !rests || newest == w.sealed && !w.Wasteful() || s.Full() {
+	if !rests || (newest == w.sealed || s.Full()) && !w.Wasteful() {
 		return
 	}
 	s.mu.Lock()

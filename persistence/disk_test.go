@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A disk that gets full: writes are refused in time, taken again when there is space, and nothing is lost.
@@ -172,4 +173,25 @@ func TestReplicaHasBallastFromTheStart(t *testing.T) {
 	if _, err := tables.fs.Stat(tables.ballastName()); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestWALIsReleasedOnAFullDisk(t *testing.T) {
+	fs := &sizedFS{FS: vfs.NewMem()}
+	fs.free.Store(1 << 29)
+	c := newChurn(t, testOptions(t, fs), 1)
+	defer mustClose(t, c.s)
+	c.setMany(0, 20, func() int { return 200 << 10 })
+	if !c.s.Persist(c.s.wal.Newest()) {
+		t.Fatal("no flush")
+	}
+	fs.free.Store(0)
+	c.s.checkDisk()
+	fs.free.Store(c.s.disk.unit() / 5) // enough for a flush, but not to end the state
+	if c.s.checkDisk(); !c.s.Full() || filesBytes(fs, "wal.") < 4e6 {
+		t.Fatalf("Full() = %v, with a WAL of %d bytes", c.s.Full(), filesBytes(fs, "wal."))
+	}
+	testwait.For(t, "the WAL to shrink", func() bool {
+		c.s.tick(0)
+		return filesBytes(fs, "wal.") < 2e6
+	})
 }

@@ -143,6 +143,9 @@ func (n *Node) must(what string, err error) {
 	}
 }
 
+// A wastefulLog knows when a seal would let it remove files. That is worth the seal's space on a full disk.
+type wastefulLog interface{ Wasteful() bool }
+
 // releases frees the files of the log that nobody needs any more, and seals the log when it rests.
 func (n *Node) releases() {
 	t := time.NewTicker(time.Second)
@@ -153,7 +156,7 @@ func (n *Node) releases() {
 			return
 		case <-t.C:
 		}
-		if !n.tables.Full() {
+		if log, ok := n.log.(wastefulLog); !n.tables.Full() || ok && log.Wasteful() {
 			n.must("seal the log", n.log.Seal())
 		}
 		applied, _ := n.tables.Applied()

@@ -288,6 +288,9 @@ func (l *Log) Seal() error {
 	return l.wal.Sync()
 }
 
+// Wasteful reports whether released files stay until the next Seal.
+func (l *Log) Wasteful() bool { return l.wal.Wasteful() }
+
 // Full returns the newest entry in files that are full. When the tables have it on disk, Release can make room.
 func (l *Log) Full() uint64 {
 	l.mu.Lock()
