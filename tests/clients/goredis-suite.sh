@@ -4,7 +4,7 @@
 set -euo pipefail
 evald=$1 file=$2 want=$3
 dir=$(mktemp -d) pid=
-trap '[ -z "$pid" ] || kill "$pid"; rm -rf "$dir"' EXIT
+trap '[ -z "$pid" ] || { kill "$pid" && wait "$pid"; } || true; rm -rf "$dir"' EXIT
 
 if [ -z "${SUITE:-}" ]; then
   package=github.com/redis/go-redis/v9 SUITE=$dir/suite
