@@ -3,15 +3,9 @@ package replica
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/evald/evald/internal/testutil/testwait"
-	"github.com/evald/evald/persistence/raftlog"
 )
 
 func TestLeaderLowOnSpace(t *testing.T) {
@@ -179,38 +173,4 @@ func TestThrottledLeaderHoldsEntriesBack(t *testing.T) {
 	if c.run(); n.lead.durable != 8 || n.space.bytes != 0 {
 		t.Errorf("after the tables have caught up, turn %d is durable and %d bytes are unapplied; want 8 and 0", n.lead.durable, n.space.bytes)
 	}
-}
-
-type fullTables struct{ *memoryTables }
-
-func (fullTables) Full() bool { return true }
-
-// A snapshot has replaced the tables, and the old log fills the disk.
-func TestLogIsReleasedOnAFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const last = 20
-		m := members{Version: membersVersion, Voters: []uint64{1, 2}, Nodes: []member{{ID: 1, Host: "a", Port: 1}, {ID: 2, Host: "b", Port: 1}}}
-		o := raftlog.Options{FS: vfs.NewMem(), Dir: "log", ID: 1, New: true, FileBytes: 64 << 10, KeepBytes: 64 << 10, Index: 1, Term: 1,
-			Members: m.conf()}
-		log, err := raftlog.Open(o)
-		for i := uint64(2); i <= last && err == nil; i++ {
-			_, err = log.Append(&raftpb.Message{Entries: []*raftpb.Entry{{Index: &i, Term: &o.Term, Data: make([]byte, o.FileBytes)}}})
-		}
-		if err != nil || log.Close() != nil {
-			t.Fatal("cannot write the log: ", err)
-		}
-		o.New, o.Index = false, last
-		if log, err = raftlog.Open(o); err != nil {
-			t.Fatal(err)
-		}
-		n, err := Open(Options{ID: 1, Log: log, Tables: fullTables{&memoryTables{index: last, term: 1, members: m.row()}}, Transport: alone{}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
-		time.Sleep(testwait.Virtual(10 * time.Second))
-		if files, _ := o.FS.List(o.Dir); len(files) > 4 {
-			t.Errorf("the tables have every entry, and the log still has %d files", len(files))
-		}
-	})
 }

@@ -166,10 +166,11 @@ func (n *Node) releases() {
 		}
 		done = max(done, full) // released again each time, because followers catch up
 		n.lock()
-		followers, retained := n.core.needed(), n.core.retained()
+		// The tables can be ahead of the Raft library, which reads what it takes for unapplied before an election.
+		most, followers, retained := min(done, n.core.applied), n.core.needed(), n.core.retained()
 		n.unlock()
-		if retained >= done || !n.logFits() {
-			retained = done
+		if retained >= most || !n.logFits() {
+			retained = most
 		}
 		n.must("release the WAL", n.log.Release(retained, followers))
 	}
