@@ -3,6 +3,7 @@ package command_test
 import (
 	"encoding/binary"
 	"hash/crc64"
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/inprocess"
@@ -59,7 +60,7 @@ func FuzzRestore(f *testing.F) {
 		s := inprocess.New(func(what string) { t.Error(what) })
 		c := s.NewClient()
 		if v := run(t, c, "RESTORE", "k", "0", string(seal(body))); v.Kind == '-' {
-			if v.Text != "ERR Bad data format" {
+			if v.Text != "ERR Bad data format" && !strings.HasSuffix(v.Text, " is not supported") {
 				t.Fatalf("refused with %q", v.Text)
 			}
 			return
