@@ -85,6 +85,10 @@ func (s *service) close() {
 		}
 	}
 	if p := s.nodes[0]; s.group == nil && p != nil { // a group does this itself
+		if s.t.Failed() {
+			p.Signal(syscall.SIGQUIT) // its log gets the stacks
+			<-p.Done
+		}
 		p.Kill()
 		if log := p.Log(); s.t.Failed() || strings.Contains(log, "panic") {
 			s.t.Errorf("the server's log:\n%s", log)
