@@ -111,6 +111,14 @@ func (a *applier) due() bool {
 	return a.number > a.applied && (a.active.size >= a.capacity || a.asked > a.applied)
 }
 
+// ask requests a flush of the commits up to number. Another caller may already wait for a later one, which the buffer has not got yet.
+func (a *applier) ask(number uint64) {
+	if number > a.asked {
+		a.asked = number
+		a.change.Broadcast()
+	}
+}
+
 // broadcast wakes the goroutines that wait for a condition which has changed without mu.
 func (a *applier) broadcast() {
 	a.mu.Lock()
@@ -134,10 +142,7 @@ func (t *Tables) awaitFlush(number uint64, patient bool) error {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if number > a.asked {
-		a.asked = number
-		a.change.Broadcast()
-	}
+	a.ask(number)
 	for a.applied < number {
 		switch {
 		case a.ended:
@@ -170,8 +175,7 @@ func (t *Tables) applySoon() {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.asked = a.number
-	a.change.Broadcast()
+	a.ask(a.number)
 }
 
 // applies is the applier.
@@ -268,8 +272,7 @@ func (t *Tables) rest() {
 	switch {
 	case a.wrote > trickle || a.spare == nil:
 	case int64(a.active.size) > t.opts.Memory/4:
-		a.asked = a.number
-		a.change.Broadcast()
+		a.ask(a.number)
 	case a.active.size == 0:
 		a.reset()
 	default:

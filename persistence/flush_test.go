@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // storedRows returns the rows of a store that are not its own.
@@ -215,4 +216,21 @@ func FuzzDelta(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A commit is durable a moment before the write buffer has it, and SAVE can ask for its flush then.
+func TestRequestForALaterFlushIsKept(t *testing.T) {
+	tables := mustOpenTables(t, testOptions(t, vfs.NewMem()))
+	defer tables.Close()
+	index, _ := tables.Applied()
+	flushed := make(chan bool, 1)
+	go func() { flushed <- tables.Persist(index + 1) }()
+	testwait.For(t, "the request", func() bool {
+		tables.applier.mu.Lock()
+		defer tables.applier.mu.Unlock()
+		return tables.applier.asked > index
+	})
+	tables.applySoon()
+	tables.Apply(index+1, 1, nil)
+	testwait.For(t, "the flush", func() bool { return len(flushed) > 0 })
 }
