@@ -86,7 +86,7 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 		t.Persist(index)
 	}
 	if o.Tap != nil {
-		if err := t.BeginTap(o.Tap); err != nil {
+		if err := beginTap(o.Tap, t.Tables, log); err != nil {
 			return nil, errors.Join(err, log.Close())
 		}
 	}

@@ -4,8 +4,9 @@ package replica
 
 import (
 	"errors"
-	"fmt"
 	"path/filepath"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/persistence/raftlog"
@@ -52,26 +53,15 @@ func (r *Recovery) replay(o raftlog.Options, t *persistence.Tables) (err error) 
 	defer func() { err = errors.Join(err, log.Close()) }()
 	hard, _, _ := log.InitialState() // neither call can fail
 	last, _ := log.LastIndex()
-	var batches reader
-	for next := r.Index + 1; next <= last; {
-		entries, err := log.Entries(next, last+1, feedBytes)
-		if err != nil {
-			return fmt.Errorf("read Raft log entry %d: %w", next, err)
+	err = eachBatch(log, r.Index+1, last, func(e *raftpb.Entry, rows []byte) {
+		r.Index, r.Term = e.GetIndex(), e.GetTerm()
+		if r.Index <= hard.GetCommit() {
+			r.Committed = max(r.Committed, persistence.CommitTime(rows))
 		}
-		for _, e := range entries {
-			rows, part, err := batches.next(e)
-			if err != nil {
-				return err
-			}
-			if !part {
-				r.Index, r.Term = e.GetIndex(), e.GetTerm()
-				if r.Index <= hard.GetCommit() {
-					r.Committed = max(r.Committed, persistence.CommitTime(rows))
-				}
-				t.Apply(r.Index, r.Term, rows)
-			}
-		}
-		next += uint64(len(entries))
+		t.Apply(r.Index, r.Term, rows)
+	})
+	if err != nil {
+		return err
 	}
 	r.Replayed, r.Unconfirmed = r.Index-o.Index, r.Index-min(r.Index, hard.GetCommit())
 	return nil

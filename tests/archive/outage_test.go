@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/s3mock"
 )
 
 func TestSilentArchiveStopsNeitherWritesNorShutdown(t *testing.T) {
@@ -53,4 +55,41 @@ func TestArchiveLeavesRoomForTheStore(t *testing.T) {
 		write()
 		return info(p.Addr).Int("archive_errors") > errors+2
 	})
+}
+
+// The tables have the commits, so no start replays them, and no node has them in memory.
+func TestKilledGroupArchivesFromItsRaftLog(t *testing.T) {
+	t.Parallel()
+	bin, bucket := build(t), s3mock.Start(t, 1)
+	settings := s3Settings(bucket.URL, "")
+	var args []string
+	for _, s := range settings {
+		args = append(args, "--set", s)
+	}
+	c := proctest.StartCluster(t, bin, 3, args...)
+	leader := func() string { return c.Addrs[c.Leader(t)] }
+	for range 3 {
+		want(t, leader(), "OK", "SET", "a", "1")
+	}
+	archivedBy(t, leader)
+	bucket.SetFaults(s3mock.Faults{Errors: 1})
+	want(t, leader(), "OK", "SET", "b", "2")
+	between := host.FormatTime(serverTime(t, leader()) + 1)
+	want(t, leader(), "OK", "SET", "c", "3")
+	c.AwaitWhole(t)
+	for i := range c.Nodes {
+		c.Want(t, i, "OK", "SAVE")
+	}
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	bucket.SetFaults(s3mock.Faults{})
+	for i := range c.Nodes {
+		c.Start(t, i)
+	}
+	c.AwaitWhole(t)
+	archivedBy(t, leader)
+	want(t, leader(), "archive_gaps:0", "INFO", "persistence")
+	proctest.Tool(t, bin, " 2 keys", "restore", "--from", "s3://backups/", "--config", writeConfig(t, settings), "--until", between,
+		"--dir", t.TempDir())
 }

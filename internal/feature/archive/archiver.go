@@ -52,8 +52,8 @@ type Archiver struct {
 	deleted error // what a writer has missed in the archive, for the next one
 	placed  bool  // see notePlace
 
-	pendingEnd atomic.Pointer[persistence.Position] // of the commits in pendingFile; nil: none were read
-	complete   atomic.Bool                          // the shutdown has left nothing to archive
+	pendingEnd atomic.Pointer[uint64] // the last commit in pendingFile; nil: none were read
+	complete   atomic.Bool            // the shutdown has left nothing to archive
 
 	store sync.Mutex // held while the server's Checkpoint runs
 

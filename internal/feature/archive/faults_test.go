@@ -11,6 +11,7 @@ import (
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -85,6 +86,12 @@ type rig struct {
 	bucket  *faulty
 	empty   string // a checkpoint
 	at      persistence.Position
+	repeats []repeated // if set, a start begins after the first of these and adds the others, as a Raft log does
+}
+
+type repeated struct {
+	persistence.Position
+	rows []byte
 }
 
 // onFakeClock runs a test when the first checkpoint is in the archive.
@@ -113,7 +120,14 @@ func onFakeClock(t *testing.T, prepare func(*rig), test func(*rig)) {
 
 func (r *rig) start() {
 	r.Archiver = Start(r.options)
-	r.Tap().Begin(r.at, 1)
+	if len(r.repeats) == 0 {
+		r.Tap().Begin(r.at, 1)
+		return
+	}
+	r.Tap().Begin(r.repeats[0].Position, 1)
+	for _, c := range r.repeats[1:] {
+		r.Tap().Add(c.Number, c.rows)
+	}
 }
 
 func (r *rig) status() host.Status { return r.Status(time.Now().UnixMicro()) }
@@ -132,7 +146,10 @@ func (r *rig) run(d time.Duration, size int) (lag time.Duration) {
 		if size > 0 {
 			r.at = persistence.Position{Number: r.at.Number + 1, Time: time.Now().UnixMicro()}
 			rows = appendSet(append(rows[:0], make([]byte, 12)...), "U", value)
-			r.Tap().Add(r.at.Number, appendSet(rows, "!state", binary.BigEndian.AppendUint64(nil, uint64(r.at.Time))))
+			rows = appendSet(rows, "!state", binary.BigEndian.AppendUint64(nil, uint64(r.at.Time)))
+			if r.Tap().Add(r.at.Number, rows); r.repeats != nil {
+				r.repeats = append(r.repeats, repeated{r.at, slices.Clone(rows)})
+			}
 		}
 		time.Sleep(testwait.Virtual(step))
 		r.Report(host.Progress{Identity: host.Identity{Shard: host.Unsharded}, Leads: true, Time: time.Now().UnixMicro(),
@@ -260,6 +277,31 @@ func TestCleanRestartsDuringAnOutageLeaveNoGap(t *testing.T) {
 			r.Errorf("the file stays (%v), or the events are %v", err == nil, events)
 		}
 	})
+}
+
+func TestPendingCommitsThatTheStoreRepeats(t *testing.T) {
+	for _, released := range []int{0, 45} { // the log begins before the file's first commit, or after it
+		onFakeClock(t, func(r *rig) { r.repeats = []repeated{} }, func(r *rig) {
+			r.run(2*time.Second, 100_000)
+			r.run(2*time.Second, 0)
+			r.bucket.set(unavailable)
+			r.Note(host.Event{Time: time.Now().UnixMicro(), Command: "FLUSHALL"})
+			r.run(3*time.Second, 100)
+			r.Close()
+			r.repeats = r.repeats[released:]
+			r.start()
+			r.run(3*time.Second, 0)
+			if _, err := os.Stat(r.pendingPath()); err != nil {
+				r.Errorf("the file is gone before its commits are archived: %v", err)
+			}
+			r.wantAll()
+			streams, _ := Streams(r.Context(), r.bucket)
+			events, _ := streams[0].Events(r.Context(), r.bucket)
+			if _, err := os.Stat(r.pendingPath()); err == nil || len(events) != 1 {
+				r.Errorf("the file stays (%v), or the events are %v", err == nil, events)
+			}
+		})
+	}
 }
 
 func TestMissingMountBeginsNoArchive(t *testing.T) {

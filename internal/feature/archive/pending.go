@@ -82,7 +82,15 @@ func parsePending(data []byte, begin func(pendingHeader), add func(number uint64
 type tap struct{ a *Archiver }
 
 // Add implements persistence.Tap.
-func (t tap) Add(number uint64, rows []byte) { t.a.commits.Add(number, rows) }
+func (t tap) Add(number uint64, rows []byte) {
+	b := &t.a.commits
+	b.Add(number, rows)
+	if end := t.a.pendingEnd.Load(); end != nil && number == *end {
+		b.mu.Lock()
+		b.grow(0) // so that an idle server can release them, and remove the file
+		b.mu.Unlock()
+	}
+}
 
 // Begin implements persistence.Tap.
 func (t tap) Begin(at persistence.Position, origin uint64) {
@@ -90,13 +98,16 @@ func (t tap) Begin(at persistence.Position, origin uint64) {
 	files.RemoveAbandoned(a.pendingPath())
 	data, err := os.ReadFile(a.pendingPath())
 	var header pendingHeader
+	last := at.Number // of the commits that the file protects
 	earlier := buffer{limit: a.commits.limit, filled: func() {}}
 	if err == nil {
 		err = parsePending(data, func(h pendingHeader) {
-			header = h
+			if header = h; h.After.Number > at.Number { // a Raft log can repeat more than the file has
+				h.After = at
+			}
 			earlier.Begin(h.After, h.Origin)
 		}, func(number uint64, rows []byte) {
-			if number <= at.Number { // the store repeats the later ones
+			if last = max(last, number); number <= at.Number { // the store repeats the later ones
 				earlier.Add(number, rows)
 			}
 		})
@@ -121,12 +132,12 @@ func (t tap) Begin(at persistence.Position, origin uint64) {
 	for _, e := range header.Events {
 		a.Note(e)
 	}
-	a.pendingEnd.Store(&at)
+	a.pendingEnd.Store(&last)
 }
 
 // dropPending removes the file once the buffer has released its commits. Until then it protects them from a crash.
 func (a *Archiver) dropPending() {
-	if end := a.pendingEnd.Load(); end != nil && a.commits.oldest() >= end.Number {
+	if end := a.pendingEnd.Load(); end != nil && a.commits.oldest() >= *end {
 		a.pendingEnd.Store(nil)
 		os.Remove(a.pendingPath())
 	}
