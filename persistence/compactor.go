@@ -21,6 +21,7 @@ type compactor struct {
 	trickle    atomic.Bool  // rows came in the last period: even if too few to end idle, their clients need a free CPU
 	busy       atomic.Bool  // it is compacting, so that waiting for it makes sense
 	forcedAt   atomic.Int64 // the flush after which CompactSoon wants a compaction; 0: none
+	spare      atomic.Int64 // see situation.spareFor; 0 between compactions
 	peak       int64        // see situation.lag; guarded by liveRows.mu
 	debt       time.Duration
 
@@ -125,14 +126,16 @@ func (t *Tables) compactNext() bool {
 	t.live.mu.Lock()
 	flushes, estimate := t.compactions.flushed.Load(), weightOf(t.live.within(g.from, g.to))
 	t.live.mu.Unlock()
+	t.compactor.spare.Store(t.situation().spareFor(g))
 	// Pebble takes every table that overlaps the range. Its end is inclusive, so it must lie before the next segment.
 	err := t.db.Compact(context.Background(), g.from, append(g.last[:len(g.last):len(g.last)], 0), false)
+	t.compactor.spare.Store(0)
 	if err == nil && flushes == s.flushes && flushes == t.compactions.began.Load() {
 		t.calibrate(g, s, estimate)
 	}
 	t.awaitPebble(func(m *pebble.Metrics) bool { return m.Table.ObsoleteSize == 0 })
 	t.compactions.written.Store(0)
-	if errors.Is(err, syscall.ENOSPC) { // another program has taken the space; backgroundError ends the process at other errors
+	if errors.Is(err, syscall.ENOSPC) { // writes or another program have taken the space; other errors end the process
 		t.measureDisk() // its tables are gone, so deletions fit again
 		t.compactor.busy.Store(false)
 		t.applier.broadcast()

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -63,8 +64,33 @@ func (f manifestFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, erro
 			t.removeFiles(func(name string) bool { return isManifest(name) && name != current })
 		}
 	}
-	return f.FS.Create(name, c)
+	file, err := f.FS.Create(name, c)
+	if err == nil && c == "pebble-compaction" {
+		file = compactedTable{file, f.t}
+	}
+	return file, err
 }
+
+// compactedTable fails a compaction that no longer leaves room for the manifest, because writes or another program have taken space since
+// it began. A failed compaction removes its tables. One that waits to write the manifest keeps them, and so waits for ever.
+type compactedTable struct {
+	vfs.File
+	t *Tables
+}
+
+func (f compactedTable) Close() error {
+	if err := f.File.Close(); err != nil {
+		return err
+	}
+	if spare := f.t.compactor.spare.Load(); spare > 0 && f.t.usable(f.t.measureDisk().free) < spare {
+		return syscall.ENOSPC
+	}
+	return nil
+}
+
+// spareFor returns the space that the compaction of g must leave besides a new manifest: for its edit, and for what manifestBytes leaves
+// out. It is less than choose has left, so that the compaction succeeds if nothing else takes space.
+func (c situation) spareFor(g *segment) int64 { return g.listing + min(c.unit/16, c.room/4) }
 
 func (f manifestFS) Unwrap() vfs.FS { return f.FS }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -174,6 +175,51 @@ func TestCompactionCountsItsEntriesInTheManifest(t *testing.T) {
 		if chosen := now.choose(s) != nil; chosen != fits {
 			t.Errorf("with keys of %d bytes and room for 1 MB: compaction %v, want %v", keyBytes, chosen, fits)
 		}
+	}
+}
+
+func TestCompactionFailsRatherThanWaitForItsManifest(t *testing.T) {
+	for keyBytes, left := range map[int]int64{10: 0, 200 << 10: 100 << 10} {
+		fs := newSmallFS(vfs.NewMem(), 1<<30)
+		o := spaceOptions(t, fs)
+		var store atomic.Pointer[Store]
+		var filled atomic.Bool
+		o.BallastBytes, o.FS = -1, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			synced := (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && strings.HasSuffix(op.Path, ".sst")
+			if s := store.Load(); synced && s != nil && s.compactor.busy.Load() && !filled.Swap(true) {
+				fs.size.Store(filesBytes(fs, "") + left)
+			}
+			return nil
+		}))
+		c := newChurn(t, o, 1)
+		store.Store(c.s)
+		key := randomBytes(c.rng, keyBytes)
+		compact := func() {
+			c.begin()
+			c.ks.DB(0).SetString(key, randomBytes(c.rng, 100), engine.NoTTL)
+			c.ks.End()
+			c.commit()
+			before := c.s.db.Metrics().Compact.Count
+			c.s.CompactSoon()
+			testwait.For(t, "the end of a compaction", func() bool {
+				return c.s.disk.blocked.Load() > 0 || c.s.pebbleMetrics.Load().Compact.Count > before && !c.s.compactor.busy.Load()
+			})
+		}
+		for !filled.Load() { // the first ones only move their tables
+			compact()
+		}
+		if c.s.disk.blocked.Load() > 0 {
+			t.Errorf("with keys of %d bytes and %d bytes left, the manifest waits for space", keyBytes, left)
+		}
+		fs.size.Store(1 << 30)
+		testwait.For(t, "writes", func() bool { c.s.checkDisk(); return c.s.WriteError() == nil })
+		compact()
+		mustClose(t, c.s)
+		s := mustOpen(t, o)
+		if mustLoad(t, s).Digest() != c.ks.Digest() {
+			t.Errorf("with keys of %d bytes, the failed compaction has changed the data", keyBytes)
+		}
+		mustClose(t, s)
 	}
 }
 
