@@ -51,14 +51,23 @@ func (s *service) fillFromOutside() (keys []string) {
 		s.group.AwaitWhole(s.t)
 	}
 	s.restart(syscall.SIGTERM, s.all()...) // no flush is pending, which would take the ballast's space
+	hasBallast := func(dir string) bool {
+		info, err := os.Stat(dir + "/store/ballast")
+		return err == nil && info.Size() >= mb
+	}
 	for _, dir := range s.dirs {
-		s.within(replyTime, "the ballast", func() bool {
-			info, err := os.Stat(dir + "/store/ballast")
-			return err == nil && info.Size() >= mb
-		})
+		s.within(replyTime, "the ballast", func() bool { return hasBallast(dir) })
 		proctest.FillDisk(s.t, dir)
 	}
-	s.within(replyTime, "a refused write", func() bool { return s.do("SET", keys[len(keys)-1], "v").refused() })
+	s.within(replyTime, "a refused write", func() bool {
+		for _, dir := range s.dirs { // a node can remove old tables and log files after its start
+			var fs syscall.Statfs_t
+			if syscall.Statfs(dir, &fs) == nil && int(fs.Bavail)*int(fs.Bsize) > 4*mb && hasBallast(dir) {
+				proctest.FillDisk(s.t, dir)
+			}
+		}
+		return s.do("SET", keys[len(keys)-1], "v").refused()
+	})
 	// A compaction that was admitted before the disk filled can take the ballast's space, until it fails.
 	for i := range s.nodes {
 		s.within(replyTime, "the end of the compaction", func() bool {
