@@ -189,14 +189,24 @@ func (r *reader) next(e *raftpb.Entry) (rows []byte, part bool, err error) {
 	if r.parts == nil {
 		return d[entryHead:], false, nil
 	}
-	rows = make([]byte, 0, len(r.parts)*len(r.parts[0])+len(d))
-	for _, part := range append(r.parts, d[entryHead:]) {
+	return r.join(d[entryHead:]), false, nil
+}
+
+// join returns a copy of the parts followed by last, and forgets the parts.
+func (r *reader) join(last []byte) []byte {
+	size := len(last)
+	for _, part := range r.parts {
+		size += len(part)
+	}
+	rows := make([]byte, 0, size)
+	for _, part := range append(r.parts, last) {
 		for piece := range slices.Chunk(part, joinStep) {
-			if rows = append(rows, piece...); r.yield != nil {
+			rows = bigcopy.Append(rows, piece) // a loop of plain appends has no preemption point
+			if r.yield != nil {
 				r.yield(len(piece))
 			}
 		}
 	}
 	r.parts = nil
-	return rows, false, nil
+	return rows
 }

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -46,7 +45,7 @@ func (u *uncommitted) divergence(log raft.Storage, index uint64) (*engine.Diverg
 		}
 	}
 	if u.tail != nil {
-		if err := writeRows(d, slices.Concat(append(r.parts, u.tail)...)); err != nil {
+		if err := writeRows(d, r.join(u.tail)); err != nil {
 			return nil, err
 		}
 	}
