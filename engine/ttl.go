@@ -44,14 +44,14 @@ func (h *timeHeap[T]) up(i int) {
 }
 
 func (h *timeHeap[T]) down(i int) {
-	it := *h.items.At(i)
+	it, n := *h.items.At(i), h.items.Len()
 	for {
 		c := 4*i + 1
-		if c >= h.items.Len() {
+		if c >= n {
 			break
 		}
 		least, first := c, h.items.At(c)
-		for j := c + 1; j < min(c+4, h.items.Len()); j++ {
+		for j, end := c+1, min(c+4, n); j < end; j++ {
 			if child := h.items.At(j); child.when < first.when {
 				least, first = j, child
 			}

@@ -62,11 +62,16 @@ func (v Value) Temporary() bool { return v.n == tagString && v.string().temporar
 func (r *reuse) end(kept bool) {
 	r.on = false
 	r.tables.end(kept)
-	r.closures.end(kept)
-	r.upvalues.end(kept)
 	r.arrays.end(kept)
-	r.nodes.end(kept)
-	r.captures.end(kept)
+	// The shortest scripts take nothing from the other pools (make bench-instructions).
+	if r.nodes.used != 0 {
+		r.nodes.end(kept)
+	}
+	if r.closures.taken|r.upvalues.taken != 0 { // captures are taken only with a closure
+		r.closures.end(kept)
+		r.upvalues.end(kept)
+		r.captures.end(kept)
+	}
 	if !kept {
 		poison(r.text)
 	}

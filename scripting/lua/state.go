@@ -179,8 +179,20 @@ func (s *State) SetGlobal(name string, v Value) {
 	s.globals.set(s, s.Intern(name), v)
 }
 
-// SetInternedGlobal is SetGlobal for a result of Intern.
-func (s *State) SetInternedGlobal(name, v Value) { s.globals.set(s, name, v) }
+// SetInternedGlobal is SetGlobal for a result of Intern. Every script call sets and removes KEYS and ARGV, so it first looks for the
+// name by its address (make bench-instructions).
+func (s *State) SetInternedGlobal(name, v Value) {
+	t := s.globals
+	n := t.hashPosition(name.string().hash)
+	for n.key.p != name.p {
+		if n.next == 0 {
+			t.set(s, name, v)
+			return
+		}
+		n = n.nextNode()
+	}
+	t.absent, n.val = 0, v.clean()
+}
 
 // Global returns the value of a global variable.
 func (s *State) Global(name string) Value { return s.globals.GetStr(name) }
