@@ -46,11 +46,13 @@ type instructionCount struct {
 }
 
 // countInstructions covers a server from its start to its end. The garbage collector is off, because the number of its cycles would vary.
+// Valgrind runs one thread at a time. Without fair scheduling, a thread that spins in Go's runtime can starve the one that it waits for,
+// and add billions of instructions.
 func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) (count instructionCount) {
 	addr, dir := proctest.FreeAddr(t), t.TempDir()
 	stop := launch(t, addr, "env", append([]string{"GOGC=off", "GODEBUG=asyncpreemptoff=1", "valgrind", "-q", "--tool=cachegrind",
-		"--cache-sim=no", "--cachegrind-out-file=" + dir + "/counts", p.Path, "serve", "--addr", addr, "--dir", dir + "/data"},
-		c.Args(t, p)...)...)
+		"--fair-sched=try", "--cache-sim=no", "--cachegrind-out-file=" + dir + "/counts",
+		p.Path, "serve", "--addr", addr, "--dir", dir + "/data"}, c.Args(t, p)...)...)
 	generate(t, []string{addr}, "--script", workload, "--requests", requests, "--keyspace", 2000, "--clients", 1, "--pipeline", 16, "--keep")
 	stop()
 	counts, err := os.ReadFile(dir + "/counts")
