@@ -33,8 +33,9 @@ func expireCallIDs(s *Server) {
 		return
 	}
 	start := s.env.Nanotime()
-	for s.callIDs.Due(s.clock.Millis) && s.env.Nanotime()-start < expireBudget {
-		if !s.ownUnit(s.callIDs.Drop) {
+	for s.callIDs.Due(s.clock.Millis) {
+		// The budget is checked after a batch, so that a round that loses the CPU still makes progress.
+		if !s.ownUnit(s.callIDs.Drop) || s.env.Nanotime()-start >= expireBudget {
 			return
 		}
 	}

@@ -69,6 +69,21 @@ func TestCallIDs(t *testing.T) {
 	}
 }
 
+func TestCallIDsExpireWhenTheBudgetIsLost(t *testing.T) {
+	s := startServer(t, nil)
+	c := newWire(t, s.Dial())
+	c.steps("DEBUG CLOCK 4000000000000000;" + loadCallIDs + "; FCALL inc@a 1 n -> 1; INFO stats -> call_ids:1")
+	slowed := make(chan struct{})
+	s.inbox.post(func() {
+		clock, lost := s.env.Nanotime, int64(0)
+		s.env.Nanotime = func() int64 { lost += expireBudget; return clock() + lost }
+		close(slowed)
+	})
+	<-slowed
+	c.steps("DEBUG CLOCK 4000000600000000")
+	c.untilContains("call_ids_bytes:0", "INFO stats", 1)
+}
+
 func TestCallIDOfPreemptedCall(t *testing.T) {
 	for _, function := range []string{"slow", "late"} { // late has touched no key when the repeat arrives
 		s := startServer(t, nil)
