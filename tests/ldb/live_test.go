@@ -100,8 +100,13 @@ func TestOthersAreServedAsDuringALongScript(t *testing.T) {
 		expect(t, other, ":3", "INCR", "free")
 		expect(t, other, "+OK", "MULTI")
 		expect(t, other, "+OK", "DISCARD")
-		if _, err := c.Do("c"); err != nil {
-			t.Fatal(err)
+		// The threshold of 1 ms is also the debugger's limit for endless loops, so a slow machine can stop at any line.
+		got := reply(t, c, "c")
+		for strings.Contains(got, "timeout reached") {
+			got = reply(t, c, "c")
+		}
+		if want := "[+<endsession>]"; got != want {
+			t.Fatalf("continue replied %s, want %s", got, want)
 		}
 		receive(t, c, ":1")
 		want := map[string]string{"YES": `"0"`, "SYNC": `"3"`}[mode]
