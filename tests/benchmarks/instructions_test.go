@@ -10,8 +10,8 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-// instructions counts the user-space instructions of a request under Valgrind. Unlike a timing, the count hardly depends on the
-// machine's load. It fails if a workload takes 3% more than on a peer.
+// instructions counts the user-space instructions of a request under Valgrind. On an idle machine, the count varies far less
+// than a timing. It fails if a workload takes 3% more than on a peer.
 func instructions(t *testing.T) {
 	few, many, names := measure.Scaled(8000), measure.Scaled(40_000), measure.Names(t, "previous")
 	table := measure.NewTable("workload | persistence", names, measure.Lower("instructions"))
