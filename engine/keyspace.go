@@ -250,17 +250,3 @@ func (db *DB) Expires() int { return db.ttl.items.Len() - int(db.slots.foreign.v
 func (db *DB) Overhead() (main, expires int64) {
 	return int64(db.dict.MemUsage()), int64(db.ttl.items.Len()) * 16
 }
-
-// AvgTTL returns the mean time to live in ms over at most 64 keys of the heap, as an estimate for INFO.
-func (db *DB) AvgTTL() int64 {
-	n, sum := 0, int64(0)
-	for i := range min(64, db.ttl.items.Len()) {
-		if it := db.ttl.items.At(i); !db.idle(it.t.entry()) {
-			n, sum = n+1, sum+max(0, it.when-db.ks.now)
-		}
-	}
-	if n == 0 {
-		return 0
-	}
-	return sum / int64(n)
-}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math/bits"
 	"unsafe"
 
 	"github.com/evald/evald/engine/chunked"
@@ -137,6 +138,34 @@ func (h *expiryHeap) first() (entry, int64) {
 		return nil, 0
 	}
 	return h.items.At(0).t.entry(), h.items.At(0).when
+}
+
+// ttlSamples is the most keys that AvgTTL reads.
+const ttlSamples = 256
+
+// AvgTTL returns the mean time to live in ms of the keys that have one. For over 256 keys it is an estimate.
+func (db *DB) AvgTTL() int64 {
+	// The heap begins with the shortest TTLs, so each of its equal parts gives one key. A fixed offset within the parts could follow a
+	// cycle in the application's writes, so it advances by the golden ratio.
+	const golden = 0x9e3779b97f4a7c15
+	var n, high, low, carry uint64 // the sum of distant expiries needs over 64 bits
+	size := db.ttl.items.Len()
+	parts := min(ttlSamples, size)
+	for part := range parts {
+		from, to := part*size/parts, (part+1)*size/parts
+		offset, _ := bits.Mul64(uint64(part)*golden, uint64(to-from))
+		it := db.ttl.items.At(from + int(offset))
+		if db.idle(it.t.entry()) {
+			continue
+		}
+		low, carry = bits.Add64(low, uint64(max(0, it.when-db.ks.now)), 0)
+		n, high = n+1, high+carry
+	}
+	if n == 0 {
+		return 0
+	}
+	mean, _ := bits.Div64(high, low, n)
+	return int64(mean)
 }
 
 // fieldTimer is a field of a hash with an expiry. It keeps its index in its block.
