@@ -107,10 +107,13 @@ func TestSoak(t *testing.T) {
 	honest := s.clients(t)
 	long := time.Duration(*minutes * float64(time.Minute))
 	short := min(long, 30*time.Second)
-	alone := s.work(t, honest, short)
-	elsewhere := s.besideHostile(t, honest, listener(t), short)
+	alone := s.work(t, honest, short).p99()
+	elsewhere := s.besideHostile(t, honest, listener(t), short).p99()
 	files, goroutines := s.files(t), s.goroutines(t)
-	beside := s.besideHostile(t, honest, s.addr, long)
+	beside := s.besideHostile(t, honest, s.addr, long).p99()
+	if used := s.number(t, "used_memory:", "INFO", "memory") >> 20; used < *maxMemory*3/4 { // the hostile clients' buffers are free again
+		t.Errorf("the workload did not keep the server full: %d MB are used, and maxmemory is %d", used, *maxMemory)
+	}
 	t.Logf("p99 alone %v, while hostile clients are elsewhere %v, beside them %v", alone, elsewhere, beside)
 	if *strict && beside > 3*elsewhere {
 		t.Errorf("p99 is %v with hostile clients, more than 3x the %v with the same clients at an idle listener", beside, elsewhere)
@@ -134,9 +137,9 @@ func TestSoakBesideRedis(t *testing.T) {
 	var waits [2]time.Duration
 	for i, s := range []*server{start(t), startRedis(t)} {
 		s.strict = false // TestSoak looks at the limits
-		waits[i] = s.besideHostile(t, s.clients(t), s.addr, 30*time.Second)
+		waits[i] = s.besideHostile(t, s.clients(t), s.addr, 30*time.Second).weightedP99()
 	}
-	t.Logf("p99 beside hostile clients: evald %v, redis-server %v", waits[0], waits[1])
+	t.Logf("time-weighted p99 beside hostile clients: evald %v, redis-server %v", waits[0], waits[1])
 	if waits[0] > waits[1] {
 		t.Error("redis-server is better at it")
 	}
@@ -173,7 +176,7 @@ func listener(t *testing.T) (addr string) {
 }
 
 // besideHostile lets the honest clients work while hostile ones are at addr.
-func (s *server) besideHostile(t *testing.T, honest []*respclient.Client, addr string, long time.Duration) time.Duration {
+func (s *server) besideHostile(t *testing.T, honest []*respclient.Client, addr string, long time.Duration) latencies {
 	ctx, stop := context.WithCancel(context.Background())
 	var run sync.WaitGroup
 	defer run.Wait()
@@ -211,8 +214,8 @@ func fill(t *testing.T, c *respclient.Client) {
 	}
 }
 
-// work lets the honest clients ask in turn. It returns how long 99 of 100 replies take at most, and watches the memory.
-func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Duration) time.Duration {
+// work lets the honest clients ask in turn. It returns their latencies, and watches the memory.
+func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Duration) latencies {
 	end := time.Now().Add(long)
 	took := make([][]time.Duration, workers)
 	var run sync.WaitGroup
@@ -228,8 +231,9 @@ func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Durat
 				switch r.IntN(4) {
 				case 0:
 					_, err = honest[i].Do("SET", key, strings.Repeat("w", r.IntN(2000)), "EX", strconv.Itoa(1+r.IntN(60)))
-				case 1:
-					_, err = honest[i].Do("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])", "1", key, key)
+				case 1: // these keys do not expire, and would take twice maxmemory
+					value := strings.Repeat("s", r.IntN(2000))
+					_, err = honest[i].Do("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])", "1", key, value)
 				default:
 					_, err = honest[i].Do("GET", key)
 				}
@@ -247,8 +251,7 @@ func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Durat
 	if limit := *maxMemory << 20 / 5 * 6; s.strict && most > limit {
 		t.Errorf("the process takes up to %d MB, 1.2 times maxmemory are %d", most>>20, limit>>20)
 	}
-	all := slices.Sorted(slices.Values(slices.Concat(took...)))
-	return all[len(all)*99/100]
+	return slices.Sorted(slices.Values(slices.Concat(took...)))
 }
 
 // watch looks at the memory until the end. It returns the largest resident set.
