@@ -24,7 +24,8 @@ type bigHash struct {
 	obj   uint32 // its index in the object table, set with its timer
 	timer int    // its position in Keyspace.hashes, counted from 1; 0: not in it
 	// packed marks a hash that Redis keeps in a listpack. It is big here only because its fields expire.
-	packed bool
+	packed  bool
+	counted home // its place in Keyspace.hashCounts, while it has a timer
 }
 
 const (

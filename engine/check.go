@@ -43,6 +43,7 @@ func (ks *Keyspace) CheckData() []error {
 	if c.timed != ks.hashes.items.Len() {
 		c.fault("%d hashes with fields that expire, %d in the heap", c.timed, ks.hashes.items.Len())
 	}
+	c.hashCounts()
 	return c.faults
 }
 

@@ -124,6 +124,10 @@ func (db *DB) named(e entry) {
 	o.name = append(o.name[:0], entryKey(e)...)
 	db.ks.objects.used += int64(cap(o.name) - before)
 	db.classifyObject(e)
+	if h, ok := o.v.(*bigHash); ok && h.timer > 0 {
+		db.ks.hashCounts.remove(h)
+		db.ks.hashCounts.add(h, uint8(db.id), o.name)
+	}
 	if ix := db.ks.shard; ix != nil {
 		ix.placeObject(o)
 	}

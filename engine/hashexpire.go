@@ -81,9 +81,11 @@ func (ks *Keyspace) retime(i uint32) {
 	switch t := (hashTimer{h}); {
 	case when == 0 && h.timer > 0:
 		ks.hashes.take(t.index())
+		ks.hashCounts.remove(h)
 		h.timer = 0
 	case when != 0 && h.timer == 0:
 		ks.hashes.put(t, when)
+		ks.hashCounts.add(h, o.owner, o.name)
 	case when != 0 && ks.hashes.items.At(t.index()).when != when:
 		ks.hashes.change(t.index(), t, when)
 	}
@@ -134,16 +136,6 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 		}
 		done, _ := db.expireFields(key, e, max-n)
 		n += done
-	}
-	return n
-}
-
-// FieldExpires returns the number of hashes with expiring fields. It walks those of all databases.
-func (db *DB) FieldExpires() (n int) {
-	for i := range db.ks.hashes.items.Len() {
-		if o := db.ks.objects.at(db.ks.hashes.items.At(i).t.h.obj); o.owner == uint8(db.id) && !db.ks.foreignKey(o.name) {
-			n++
-		}
 	}
 	return n
 }

@@ -140,6 +140,8 @@ type Keyspace struct {
 
 	ownership, storedOwnership *Ownership
 	shard                      *slotIndex // nil without ownership
+
+	hashCounts hashCounts
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.
