@@ -88,8 +88,8 @@ lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and
 cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
 fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
-	@set -e; for pkg in $$($(GO) list ./...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
+	@set -e; packages=$$($(GO) list ./...); for pkg in $$packages; do pkg=.$${pkg#github.com/evald/evald}; \
+	  for f in $$(grep -Ehos '^func Fuzz[[:alnum:]_]*' $$pkg/*_test.go | cut -c6-); do \
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
 option = $(if $(value $(1)),-$(2) '$(value $(1))')
 # make would ignore a variable that no benchmark reads, and measure something other than what was asked for.
