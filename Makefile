@@ -87,10 +87,11 @@ lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and
 	.ci/lint-scripts
 cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
+# By default Go minimizes each new input for up to a minute, which would leave no time for fuzzing.
 fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	@set -e; packages=$$($(GO) list ./...); for pkg in $$packages; do pkg=.$${pkg#github.com/evald/evald}; \
 	  for f in $$(grep -Ehos '^func Fuzz[[:alnum:]_]*' $$pkg/*_test.go | cut -c6-); do \
-	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
+	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s -fuzzminimizetime 10x $$pkg; done; done
 option = $(if $(value $(1)),-$(2) '$(value $(1))')
 # make would ignore a variable that no benchmark reads, and measure something other than what was asked for.
 not-options = $(foreach v,CASES SIZES MODES POLICIES MIXES KEYS REQUESTS BASELINE BUILDS REDIS VALKEY AOF,$(if $(filter command,$(origin $(v))),$(v)))
