@@ -88,6 +88,7 @@ lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and
 cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
 # By default Go minimizes each new input for up to a minute, which would leave no time for fuzzing.
+# A bare "context deadline exceeded" without a failing input is a race in Go 1.26 (go.dev/issue/75804).
 fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	@set -e; packages=$$($(GO) list ./...); for pkg in $$packages; do pkg=.$${pkg#github.com/evald/evald}; \
 	  for f in $$(grep -Ehos '^func Fuzz[[:alnum:]_]*' $$pkg/*_test.go | cut -c6-); do \
