@@ -13,6 +13,37 @@ import (
 // nothing of what the runs before it did. Two goroutines must not use a State at once, and no run may begin
 // inside another.
 type State struct {
+	runState
+
+	compiles Compile // what runs as machine code
+	compiler *compiler
+	views    []*userdata // those whose view is open
+
+	globals    *Table
+	stringMeta *Table
+	// stringIndex is the table of the methods of strings, __index of stringMeta.
+	stringIndex *Table
+	names       map[string]*String // strings of the library and of the core, which constants share
+	events      [eventCount]*String
+
+	library *library
+
+	ids       uint32 // the last object id
+	epoch     uint8
+	maxSource int // longest source accepted, in bytes
+
+	int64Meta, int64Methods *Table // nil before OpenInt64
+
+	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
+
+	filter func(c *Call, name string, n float64) float64 // see FilterInputs
+
+	guards guards
+}
+
+// runState is the part of a State that belongs to one run. Suspend saves it and Resume restores it. A field that other runs or the host
+// may change for good during a suspension belongs in State.
+type runState struct {
 	// steps are left of the present slice, and bytes of the present lap; see budget.go.
 	steps, bytes            int64
 	slicesUsed              int64
@@ -24,17 +55,7 @@ type State struct {
 	budget                  Budget
 	noCompiling             string // see RefuseCompiling
 
-	compiles Compile // what runs as machine code
-	compiler *compiler
-	views    []*userdata // those whose view is open
-
-	main, cur  *Thread
-	globals    *Table
-	stringMeta *Table
-	// stringIndex is the table of the methods of strings, __index of stringMeta.
-	stringIndex *Table
-	names       map[string]*String // strings of the library and of the core, which constants share
-	events      [eventCount]*String
+	main, cur *Thread
 
 	errValue Value // what is being thrown
 	throwing uint8 // 1 while an error unwinds the stack
@@ -46,28 +67,16 @@ type State struct {
 	held     int   // calls of Hold without their Release
 	stopErr  error // why the run is being stopped
 
-	library *library
-	hook    *lineHook // nil: no lines are hooked
+	hook *lineHook // nil: no lines are hooked
 
 	reuse      *reuse
 	loading    *Table       // the environment of RunIn; nil in any other run
 	envs       *environment // of functions whose environment this run has changed
 	short      []byte       // the rest of the block that short strings are cut from
 	shortLeft  int          // blocks that the run may still begin
-	ids        uint32       // the last object id
 	nC         int          // C levels in use, as PUC counts them
-	epoch      uint8
 	buffer     []byte
 	gcSettings [2]int // of collectgarbage, without effect
-	maxSource  int    // longest source accepted, in bytes
-
-	int64Meta, int64Methods *Table // nil before OpenInt64
-
-	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
-
-	filter func(c *Call, name string, n float64) float64 // see FilterInputs
-
-	guards guards
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -75,7 +84,7 @@ const DefaultMaxSource = 1 << 20
 
 // New returns a state with the whole library, protected as Redis protects it.
 func New() *State {
-	s := &State{names: make(map[string]*String), maxSource: DefaultMaxSource, reuse: new(reuse)}
+	s := &State{runState: runState{reuse: new(reuse)}, names: make(map[string]*String), maxSource: DefaultMaxSource}
 	s.SetBudget(Budget{})
 	for i, name := range eventNames {
 		s.events[i] = s.Intern(name).string()

@@ -4,7 +4,7 @@ package lua
 
 // Suspended is a suspended run. The host reuses it, because it also holds the stack for the runs during the suspension.
 type Suspended struct {
-	state State
+	run   runState
 	spare struct { // for the runs during the suspension
 		main  *Thread
 		reuse *reuse
@@ -35,7 +35,7 @@ func (s *State) Between(f func()) {
 // it, or the host inside Hold, and only if CanSuspend allows it.
 func (s *State) Suspend(a *Suspended) {
 	s.closeViews()
-	a.state = *s
+	a.run = s.runState
 	if s.hook != nil {
 		s.hook.lift()
 		s.hook = nil
@@ -62,10 +62,8 @@ func (s *State) Resume(a *Suspended) {
 		panic("lua: Resume inside a run")
 	}
 	a.spare.main, a.spare.reuse = s.main, s.reuse
-	ids, epoch, maxSource, compiles := s.ids, s.epoch, s.maxSource, s.compiles
-	*s = a.state
-	s.ids, s.epoch, s.maxSource, s.compiles = ids, epoch, maxSource, compiles
-	a.state = State{} // it must not keep the run's values alive
+	s.runState = a.run
+	a.run = runState{} // it must not keep the run's values alive
 	if s.hook != nil {
 		s.hook.add(s.hook.p)
 	}
