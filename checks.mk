@@ -119,6 +119,9 @@ lua-poisoned: export GOFLAGS := $(QUICK_FLAGS) -tags=luapoison
 lua-poisoned: ## [checks/scripting] the tests that run Lua, with a run's memory destroyed at its end instead of reused
 	$(GO) test -vet=off -short -count=1 -timeout 60m -skip 'Alloc|CostsSuccessNothing' ./scripting ./scripting/lua ./scripts ./server ./tests/modules \
 	  ./tests/triggers ./tests/documents ./tests/rollback ./tests/beside
+.PHONY: library-graphs
+library-graphs: ## [checks/scripting] random libraries that share Lua state, with the reuse of memory on, off and poisoned: SEEDS=5000
+	$(GO) test -count=1 -timeout 60m -run TestLibraryGraphs ./scripting -args -graphs $(or $(SEEDS),5000) -first-seed $(seed)
 lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable

@@ -118,7 +118,7 @@ func (lib *library) checkCallbacks() error {
 		case lib.stateIn != "":
 			return cb.Refusal("the required library '" + lib.stateIn + "' can keep state in Lua" + why +
 				", and export constant tables")
-		case lib.keeps:
+		case lib.changeable:
 			return cb.Refusal("the library keeps state in a top-level variable" + why)
 		case slices.ContainsFunc(lib.functions, func(f *function) bool { return strings.EqualFold(f.name, cb.name) }):
 			return cb.Refusal("the name " + cb.name + " is used twice")

@@ -55,7 +55,7 @@ func (w *world) run(raw [][]byte) {
 		return
 	}
 	w.ctx.Spec, w.ctx.Args = spec, raw
-	w.ks.Begin(false)
+	w.ks.Begin(w.ks.HasSuspended()) // a conflict rolls it back
 	if err := command.Check(&w.ctx); err != nil {
 		w.out.Error(err.Error())
 	} else {

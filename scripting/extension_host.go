@@ -37,6 +37,12 @@ func (h apiHost) Loading() module.Library {
 	return h.loading
 }
 
+func (h apiHost) Use(lib module.Library) {
+	if h.run.active {
+		h.useLibrary(h.libs, lib.(*library))
+	}
+}
+
 func (h apiHost) Caller() (*command.Ctx, bool) {
 	if !h.run.active {
 		return nil, false

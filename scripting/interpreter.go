@@ -85,20 +85,10 @@ func (vm *interpreter) thrownText(v lua.Value) string {
 	return "ERR " + luaarg.Cut(luaarg.PlainText(v))
 }
 
-// reuseMemory lets later runs reuse the memory of the run that has just begun. Its code must not keep values: whatever calls into a
-// library that can must call KeepAlive first. The debugger and a replay keep values themselves.
+// reuseMemory lets later runs reuse the memory of the run that has just begun. The debugger and a replay keep values themselves.
 func (vm *interpreter) reuseMemory() {
 	if vm.session == nil && vm.playback == nil {
 		vm.state.ReuseMemory()
-	}
-}
-
-// enterLibrary precedes the arguments of a run of a library's function or command.
-func (vm *interpreter) enterLibrary(lib *library) {
-	if lib.keeps {
-		vm.runOnce(lib)
-	} else {
-		vm.reuseMemory()
 	}
 }
 

@@ -159,7 +159,7 @@ func jsonArray(c *lua.Call) int {
 		c.ArgError(1, "the table is read-only or has another metatable")
 	}
 	if t.Metatable() == nil {
-		t.SetMetatable(jsondoc.NewMetatable(c.State(), jsondoc.Array, 0))
+		c.State().SetMetatable(t, jsondoc.NewMetatable(c.State(), jsondoc.Array, 0))
 	}
 	return c.Return1(lua.TableValue(t))
 }

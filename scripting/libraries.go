@@ -236,6 +236,8 @@ func (ld *loader) publish(j journal) {
 // editDurably is edit for a command. change returns the names of the libraries whose source has changed. They get versions,
 // and their rows become part of the open unit. It can raise engine.Conflict.
 func (ld *loader) editDurably(change func() (changed []string, err error)) error {
+	ld.inCommand = true
+	defer func() { ld.inCommand = false }()
 	return ld.edit(func() error {
 		changed, err := change()
 		for _, name := range changed {

@@ -17,6 +17,7 @@ import (
 
 // library is a loaded FUNCTION library.
 type library struct {
+	luaState
 	origins   *luasource.Map // nil until it is needed
 	name      string
 	source    string
@@ -30,8 +31,6 @@ type library struct {
 	module    *module.Module  // nil: it is none
 	counters  []counterName   // of the module
 	exports   lua.Value       // what redis.require returns; nil: nothing
-	keeps     bool            // its functions may keep their arguments after a run
-	guard     *lua.Guard      // tells whether they have; nil unless keeps is set
 	extended  bool            // evald 0.2 could not load it
 	zones     map[string]bool // the time zones that its top level has looked up
 	locals    []local         // of its top level, only in a replay
@@ -231,18 +230,10 @@ func (ld *loader) adopt(libs *libraries, lib *library) {
 	} else if len(lib.callbacks) > 0 {
 		ld.freeze(libs, lib, roots, lib.needs)
 	}
-	var inherited []*lua.Guard
-	for _, name := range lib.needs { // lib may have passed functions to them
-		if other := libs.byName[name]; other != nil {
-			roots, inherited = append(roots, other.exports), append(inherited, other.guard)
-		}
-	}
 	if lib.exports.IsTable() {
 		ld.state.Protect(lib.exports.Table())
 	}
-	if lib.keeps = ld.state.Adopt(ld.loadEnv, roots...); lib.keeps {
-		lib.guard = ld.state.Guard(ld.useLuaState, inherited, roots...)
-	}
+	ld.findState(libs, lib, roots)
 }
 
 // freeze makes the tables of a library that runs as its owner read-only, because no rollback could undo a change of them. The

@@ -27,6 +27,7 @@ type loader struct {
 	stored    map[string]string // sources by name that are yet to be loaded
 	halted    []string          // libraries that wait for one that they require
 	resolving *libraries        // in which redis.require finds others
+	inCommand bool              // it is part of a unit that can wait for a suspended one
 
 	// The pattern library.
 	bundled      bundled

@@ -4,7 +4,8 @@ package scripting
 //
 // Only the library's own code, and that of the libraries it requires, may run with the owner's permissions. So:
 //
-//   - The library keeps no state in Lua, where a script could leave a function for it (checkOwnerCode).
+//   - The library keeps no state in Lua, where a script could leave a function for it (checkOwnerCode). A variable that only a
+//     required library's own functions assign is allowed, until a caller stores code in it (refuseStoredCode).
 //   - It uses no library that can be replaced without the permission to deploy it (mayUse), and compiles no text.
 //   - A script of another user cannot call it (checkNested). That script would share its Lua stack, its limits and its undo.
 //   - Only the owner can debug it, because the debugger evaluates code.
@@ -77,7 +78,7 @@ func (lib *library) checkOwnerCode() error {
 	case lib.stateIn != "":
 		return command.Error(prefix + names[0] + " has the flag 'run-as-owner', but the required library '" + lib.stateIn +
 			"' can keep state in Lua, which other users could change: keep it in keys, and export constant tables")
-	case lib.keeps:
+	case lib.changeable:
 		return command.Error(prefix + names[0] + " has the flag 'run-as-owner', but the library keeps state in a top-level variable, " +
 			"which other users could change: keep it in keys")
 	}

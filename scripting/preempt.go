@@ -205,28 +205,6 @@ func (r *Runtime) SlowMustWait() bool {
 	return r.opt.KS.HasSuspended() && (r.numSuspended != 1 || r.suspended[0].session == nil)
 }
 
-// runOnce marks the running function as one that cannot be rolled back, because its library keeps state in Lua. It panics with
-// Conflict if a unit is suspended. The function itself can be preempted: no other run sees its state half changed, because
-// every function of that library calls runOnce too.
-func (vm *interpreter) runOnce(lib *library) {
-	if vm.opt.KS.HasSuspended() {
-		panic(engine.Conflict{})
-	}
-	vm.state.KeepAlive()
-	vm.run.once = true
-	vm.opt.KS.RunOnce()
-	if lib.guard.Broken() {
-		vm.useLuaState()
-	}
-}
-
-// useLuaState makes the reply wait for the commits on which the variables of libraries may depend.
-func (vm *interpreter) useLuaState() {
-	if vm.opt.KS != nil {
-		vm.opt.KS.UseOutsideState()
-	}
-}
-
 // longest returns the running or suspended script that has taken the most time.
 func (r *Runtime) longest() *run {
 	most, time := &r.run, int64(0)

@@ -162,6 +162,7 @@ func New(o Options) *Runtime {
 			return ok, collect
 		}
 	}
+	r.state.OnSharedWrite(r.sharedWrite)
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)
 	vm := &r.interpreter

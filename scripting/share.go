@@ -78,8 +78,8 @@ func (ld *loader) require(c *lua.Call) int {
 	if err := ld.libs.mayUse(&ld.run, lib); err != nil {
 		ld.throw(c, err.Error())
 	}
-	if lib.keeps && ld.run.active {
-		ld.runOnce(lib)
+	if ld.run.active || ld.inCommand && lib == ld.libs.byName[name] { // top-level code can use its state too; bundled libraries have none
+		ld.useLibrary(ld.libs, lib)
 	}
 	return c.Return1(lib.exports)
 }

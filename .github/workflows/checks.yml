@@ -52,6 +52,7 @@ jobs:
           - { check: lua-diff, minutes: 355 }
           - { check: lua-hostile, minutes: 30 }
           - { check: lua-poisoned, minutes: 75 }
+          - { check: library-graphs, minutes: 75 }
           - { check: metamorphic, minutes: 135 }
           - { check: models, minutes: 105 }
           - { check: monkey, minutes: 75 }

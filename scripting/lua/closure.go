@@ -22,6 +22,7 @@ type closure struct {
 // into closed, and v points there.
 type upvalue struct {
 	v      *Value
+	stamp  stamp
 	closed Value
 }
 
@@ -102,7 +103,7 @@ func (t *Thread) findUpvalue(index int) *upvalue {
 		before, after = after, after.next()
 	}
 	u := t.s.newUpvalue()
-	u.v, u.closed = &t.stack[index], Value{unsafe.Pointer(after), uint64(index)}
+	u.v, u.stamp, u.closed = &t.stack[index], t.s.stamp, Value{unsafe.Pointer(after), uint64(index)}
 	if before == nil {
 		t.open = u
 	} else {

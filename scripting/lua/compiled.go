@@ -114,6 +114,7 @@ func (t *Thread) backEdge(i uint64) {
 func (t *Thread) machine(m *jit.Machine, depth int) *jit.Machine {
 	ci := &t.ci[depth]
 	m.Stack, m.Closure, m.CallRoom = mirrors(t.stack[ci.base:t.soft]), (*jit.Closure)(unsafe.Pointer(ci.cl)), len(t.ci)-1-depth
+	m.Stamp = uint64(t.s.stamp)
 	return m
 }
 
@@ -239,6 +240,8 @@ func (t *Thread) step(i uint64) bool {
 		return t.stepCall(at(base, operandA(i)), i)
 	case fastGetGlobal, fastGetInt, fastLen, fastPow, fastSlow, fastCompare, fastEq, fastEqK, fastLt, fastLe:
 		t.slow()
+	case fastSetUpval:
+		t.opSetUpvalue(i)
 	case fastSelf:
 		t.opSelf(i)
 	case fastNewTable:

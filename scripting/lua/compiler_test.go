@@ -221,7 +221,7 @@ func TestCompiledLoops(t *testing.T) {
 
 func TestCompilerLayouts(t *testing.T) {
 	for _, pair := range [][2]any{{jit.Value{}, Value{}}, {jit.Table{}, Table{}}, {jit.Node{}, node{}}, {jit.String{}, String{}},
-		{jit.Closure{}, closure{}}, {jit.Native{}, native{}}, {jit.Userdata{}, userdata{}}} {
+		{jit.Closure{}, closure{}}, {jit.Upvalue{}, upvalue{}}, {jit.Native{}, native{}}, {jit.Userdata{}, userdata{}}} {
 		mirror, original := reflect.TypeOf(pair[0]), reflect.TypeOf(pair[1])
 		for f := range mirror.Fields() {
 			o, ok := original.FieldByName(strings.ToLower(f.Name))

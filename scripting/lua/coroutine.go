@@ -97,6 +97,7 @@ func (t *Thread) resume(co *Thread, args, n int) (results int, ok bool) {
 	if s.nC >= maxCLevels {
 		return t.refuseResume("C stack overflow")
 	}
+	s.beforeWrite(&co.stamp) // this covers all writes to its registers
 	co.top = max(co.top, 1)
 	co.reserve(n + nativeSlots)
 	for i := range n { // usually one or two, for which copy is slower

@@ -29,9 +29,9 @@ func (c *Call) RunIn(env *Table, p *Proto) {
 // Adopt gives functions the state's globals instead of env: all that have the environment env and can be
 // reached from the roots. It is called at the end of RunIn, whose budget bounds it.
 //
-// keeps reports whether a call of the roots can keep a value for a later call. That is so if the roots reach
+// keeps reports whether a call of the roots can now keep a value for a later call. That is so if the roots reach
 // anything changeable, such as a table, a coroutine, or a variable that a function assigns to. Changes by
-// setfenv do not count, see keepEnvironment.
+// setfenv do not count, see keepEnvironment. Other functions may change what the roots reach: see ReachesVariable.
 func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagFunction {
@@ -48,7 +48,7 @@ func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 func changeable(p unsafe.Pointer) bool {
 	switch (*header)(p).kind {
 	case tagFunction:
-		return (*closure)(p).p.assigns
+		return (*closure)(p).p.assigns != 0
 	case tagTable:
 		return !(*Table)(p).Readonly()
 	case tagNative:
@@ -61,7 +61,7 @@ func changeable(p unsafe.Pointer) bool {
 func (s *State) Freeze(roots ...Value) {
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagTable {
-			(*Table)(p).protection = frozen
+			(*Table)(p).stamp |= frozen
 		}
 	})
 }
@@ -83,9 +83,20 @@ func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
 	}
 }
 
-// reach puts the object at p on the list if Adopt has not seen it.
+// reach handles a reference that Adopt has found.
 func (c *counter) reach(p unsafe.Pointer) {
-	if kind := (*header)(p).kind; !c.seen[p] && kind != 0 && kind != tagString && kind != tagInt64 {
+	switch kind := (*header)(p).kind; {
+	case kind == 0 || kind == tagString || kind == tagInt64:
+	case c.reached != nil:
+		c.reached(p)
+	default:
+		c.enqueue(p)
+	}
+}
+
+// enqueue puts the object at p on the list if Adopt has not seen it.
+func (c *counter) enqueue(p unsafe.Pointer) {
+	if !c.seen[p] {
 		c.seen[p] = true
 		c.todo = append(c.todo, p)
 	}
@@ -130,7 +141,8 @@ func (s *State) SupplyMissing(t *Table, supply func(name string) Value) {
 		}
 		return missingGlobal(c)
 	}))
-	m.protection, t.meta = frozen, m
+	m.stamp |= frozen
+	t.meta = m
 }
 
 // RunAs runs another native in place of the running one, with its arguments. That native must have no upvalues.

@@ -1,28 +1,24 @@
 package lua
 
 // Whether functions really change what they keep between calls. Adopt only says that they could: most tables at a library's top level
-// are constants. A guarded table takes the slow path of a read-only one, where its first write removes the guard.
+// are constants. The write barrier removes a table's guard at its first write.
 
 import (
 	"slices"
 	"unsafe"
-
-	"github.com/evald/evald/scripting/internal/jit"
-)
-
-// protection says what a write to a table does.
-type protection uint8
-
-const (
-	writable protection = 0
-	frozen   protection = jit.Frozen // it fails
-	guarded  protection = 2          // it makes the table writable, and is reported
 )
 
 // guards is the State's part.
 type guards struct {
-	writes  int // that have removed a guard
-	onWrite func()
+	writes  int    // that have removed a guard
+	onWrite func() // may be nil
+}
+
+func (g *guards) written() {
+	g.writes++
+	if g.onWrite != nil {
+		g.onWrite()
+	}
 }
 
 // A Guard watches what some functions can reach.
@@ -34,14 +30,14 @@ type Guard struct {
 }
 
 // Guard begins to watch what the roots can reach. It is called like Adopt. If they share tables with guarded functions, those guards must
-// be among inherited. onWrite replaces that of earlier calls, and is called before the first write to each table.
+// be among inherited. onWrite may be nil. It replaces that of earlier calls, and is called before the first write to each table.
 func (s *State) Guard(onWrite func(), inherited []*Guard, roots ...Value) *Guard {
 	g := &Guard{state: s, checked: s.guards.writes, broken: slices.ContainsFunc(inherited, (*Guard).Broken)}
 	s.guards.onWrite = onWrite
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind != tagTable {
 			g.broken = g.broken || changeable(p) // a change of anything else would go unnoticed
-		} else if t := (*Table)(p); t.protection != frozen {
+		} else if t := (*Table)(p); !t.Readonly() {
 			g.tables = append(g.tables, t)
 		}
 	})
@@ -49,7 +45,7 @@ func (s *State) Guard(onWrite func(), inherited []*Guard, roots ...Value) *Guard
 		g.tables = nil
 	}
 	for _, t := range g.tables {
-		t.protection = guarded
+		t.stamp |= guarded
 	}
 	return g
 }
@@ -60,17 +56,7 @@ func (g *Guard) Broken() bool {
 		return false
 	}
 	if writes := g.state.guards.writes; g.checked != writes && !g.broken {
-		g.checked, g.broken = writes, slices.ContainsFunc(g.tables, func(t *Table) bool { return t.protection == writable })
+		g.checked, g.broken = writes, slices.ContainsFunc(g.tables, func(t *Table) bool { return t.stamp&guarded == 0 })
 	}
 	return g.broken
-}
-
-// beforeProtectedWrite throws an error if t is read-only.
-func (s *State) beforeProtectedWrite(t *Table) {
-	if t.protection == frozen {
-		s.throwReadonly()
-	}
-	t.protection = writable
-	s.guards.writes++
-	s.guards.onWrite()
 }

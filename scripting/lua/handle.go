@@ -31,6 +31,7 @@ type Memory interface {
 const handleSize = int64(unsafe.Sizeof(userdata{})) + 64
 
 // Keep makes the handle v hold another value, which then counts for the byte budget as long as v can be reached.
+// It has no write barrier: the caller must have just created v. Otherwise use State.Keep.
 func (v Value) Keep(other Value) { v.userdata().kept = other.clean().p }
 
 // Allocate returns n zero values, and lets the host run meanwhile if they are many. The caller charges for them.
@@ -41,7 +42,7 @@ func Allocate[T any](c *Call, n int) []T { return allot[T](c.s, n) }
 func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	s.charge(handleSize)
 	s.ids++
-	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, meta: meta, env: s.globals, methods: methods, host: host}
+	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
 	u.memory, _ = host.(Memory)
 	u.sequence, _ = host.(Sequence)

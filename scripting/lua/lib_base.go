@@ -110,8 +110,7 @@ func baseSetMetatable(c *Call) int {
 	if t.meta != nil && c.s.event(t.meta, eventMetatable).n != tagNil {
 		c.Errorf("cannot change a protected metatable")
 	}
-	t.checkWritable(c.s)
-	t.meta = c.Arg(2).Table()
+	c.s.SetMetatable(t, c.Arg(2).Table())
 	return c.ReturnFirst()
 }
 

@@ -47,7 +47,7 @@ func (s *State) OpenInt64() *Table {
 	s.int64Methods, s.int64Meta = t, newTable(s, 0, 2)
 	s.SetField(s.int64Meta, "__index", t.value())
 	s.SetField(s.int64Meta, "__metatable", Bool(false))
-	s.int64Meta.protection = frozen
+	s.int64Meta.stamp |= frozen
 	return t
 }
 

@@ -89,7 +89,9 @@ func (l *library) stringGmatch(c *Call) int {
 // gmatchNext is the iterator of gmatch. Its upvalues are the subject, the pattern, and the place where the
 // search continues. A ^ at the start of the pattern is an ordinary character here.
 func (l *library) gmatchNext(c *Call) int {
-	up := c.self().up[:3]
+	self := c.self()
+	c.s.beforeWrite(&self.stamp)
+	up := self.up[:3]
 	src, from := up[0].Bytes(), int(up[2].Number())
 	if from > len(src) {
 		return 0

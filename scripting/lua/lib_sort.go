@@ -17,8 +17,11 @@ func (l *library) tableSort(c *Call) int {
 	s := sorter{c: c, t: t}
 	if c.Has(2) {
 		s.less = c.CheckKind(2, KindFunction)
-	} else if t.protection == writable && n <= int(t.asize) && (l.sortNumbers(c, t.elements(n)) || sortStrings(c, t.elements(n))) {
-		return 0
+	} else if !t.Readonly() && 1 < n && n <= int(t.asize) {
+		t.checkWritable(c.s)
+		if l.sortNumbers(c, t.elements(n)) || sortStrings(c, t.elements(n)) {
+			return 0
+		}
 	}
 	s.sort(1, n)
 	return 0

@@ -16,7 +16,8 @@ type counter struct {
 	// seen holds the objects that Adopt has visited. It is nil while bytes are counted. Adopt cannot use
 	// marks, because it also visits read-only tables. Counts leave these out, so that their marks may be 255
 	// counts old and look new.
-	seen map[unsafe.Pointer]bool
+	seen    map[unsafe.Pointer]bool
+	reached func(p unsafe.Pointer) // replaces enqueue during references
 }
 
 // A count runs when memory is short, so its list must stay small: beyond longList, objects are walked at once.

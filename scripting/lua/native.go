@@ -20,6 +20,7 @@ type native struct {
 	special   uint8 // one of special...: the interpreter carries the function out itself
 	intrinsic jit.Intrinsic
 	id        uint32
+	stamp     stamp
 	name      string
 	fn        Native
 	shortcut  Shortcut
@@ -64,7 +65,11 @@ func (c *Call) Has(i int) bool { return i <= c.n && c.t.stack[c.base+i-1].n != t
 func (c *Call) Upvalue(i int) Value { return c.self().up[i-1] }
 
 // SetUpvalue changes value i, counted from 1, that the function was created with.
-func (c *Call) SetUpvalue(i int, v Value) { c.self().up[i-1] = v.clean() }
+func (c *Call) SetUpvalue(i int, v Value) {
+	f := c.self()
+	c.s.beforeWrite(&f.stamp)
+	f.up[i-1] = v.clean()
+}
 
 func (c *Call) self() *native { return c.t.stack[c.base-1].native() }
 

@@ -22,12 +22,12 @@ func newTable(s *State, narr, nhash int) *Table {
 		t = tableOfNodes(nhash)
 	default:
 		s.charge(tableSize)
-		t = &Table{node: unsafe.Pointer(&noNode)}
+		t = &Table{stamp: s.stamp, node: unsafe.Pointer(&noNode)}
 		if narr > 0 || nhash > 0 {
 			t.resize(s, narr, nhash)
 		}
 	}
-	t.kind, t.id = tagTable, s.ids
+	t.kind, t.id, t.stamp = tagTable, s.ids, s.stamp
 	return t
 }
 

@@ -30,10 +30,13 @@ type Proto struct {
 	numParams   uint8
 	maxStack    uint8
 	vararg      uint8 // of vararg...
-	assigns     bool  // it, or a function inside it, assigns to one of its upvalues
 	leaf        bool  // it has no call instruction
 	parent      *Proto
 	main        *closure // of a main function, see mainClosure
+
+	// These have a bit for each upvalue.
+	assigns   uint64 // the function, or one inside it, assigns to it
+	variables uint64 // any function does, see ReachesVariable
 
 	class   Compile       // the mode that compiles it
 	loops   *loops        // nil before a watched loop runs

@@ -85,7 +85,7 @@ func unprotect(t *Table) {
 	if t == nil || !t.Readonly() {
 		return
 	}
-	t.protection = writable
+	t.stamp &^= frozen
 	for key := Nil; ; {
 		k, v, more, _ := t.Next(key)
 		if !more {

@@ -5,14 +5,12 @@ package lua
 //
 // # Invariants
 //
-//  1. When a run ends, nothing refers to the objects that it has taken. A script cannot break this: all that it can reach from before
-//     the run is read-only. The host calls KeepAlive wherever that is not so, and the taken objects then become ordinary ones.
+//  1. When a run ends, nothing refers to the objects that it has taken. A script cannot break this: a write to an older object calls
+//     KeepAlive (barrier.go), and the taken objects then become ordinary ones. The host calls it before it keeps a value itself.
 //  2. A Go string never changes. Str therefore copies a string that lies in reused memory. Bytes does not.
 //  3. Reuse changes no charge and no size of a table, so limits and the order of pairs do not depend on it.
 //  4. The pools keep a run's garbage alive, which the memory limit does not count. So reuse ends with the run's first lap. Each
 //     object that has pointers is an allocation of its own, so that the collector can then free it by itself.
-//
-// With the build tag luapoison, memory is overwritten and dropped instead of reused, so that any use of it fails: make lua-poisoned.
 
 import (
 	"math/bits"
@@ -25,6 +23,19 @@ const (
 	sliceClasses = 8         // of 1 to 128 elements
 	reusedText   = 256 << 10 // bytes
 )
+
+// ReuseMode says what happens to a run's memory after ReuseMemory. No script can tell the modes apart, which tests check.
+type ReuseMode uint8
+
+// The modes.
+const (
+	ReuseOn       ReuseMode = iota
+	ReuseOff                // it is left to the garbage collector
+	ReusePoisoned           // it is overwritten and dropped, so that any later use of it fails
+)
+
+// SetReuse sets the mode for later runs.
+func (s *State) SetReuse(mode ReuseMode) { s.reuseMode = mode }
 
 type reuse struct {
 	on       bool
@@ -41,17 +52,20 @@ type reuse struct {
 // fails or KeepAlive is called, the host must not use these values or their Bytes afterwards, and must remove them from the globals.
 func (s *State) ReuseMemory() {
 	r := s.reuse
-	r.on = true
+	r.on = s.reuseMode != ReuseOff
+	s.nextStamp()
 	if cap(r.text) < reusedText/2 {
 		r.text = make([]byte, 0, reusedText)
-		poison(r.text[:reusedText])
+		if s.reuseMode == ReusePoisoned {
+			poison(r.text[:reusedText])
+		}
 	}
 }
 
-// KeepAlive tells the state that objects of the present run may outlive it. The host calls it before it keeps one, or runs code that can.
+// KeepAlive tells the state that objects of the present run may outlive it. The host calls it before it keeps one.
 func (s *State) KeepAlive() {
 	if s.reuse.on {
-		s.reuse.end(true)
+		s.reuse.end(true, s.reuseMode)
 	}
 }
 
@@ -59,7 +73,7 @@ func (s *State) KeepAlive() {
 func (v Value) Temporary() bool { return v.n == tagString && v.string().temporary }
 
 // end takes back and clears what the run has taken, or leaves it to the collector if it is kept.
-func (r *reuse) end(kept bool) {
+func (r *reuse) end(kept bool, mode ReuseMode) {
 	r.on = false
 	r.tables.end(kept)
 	r.arrays.end(kept)
@@ -72,20 +86,20 @@ func (r *reuse) end(kept bool) {
 		r.upvalues.end(kept)
 		r.captures.end(kept)
 	}
-	if !kept {
-		poison(r.text)
-	}
-	if kept || poisonBuild {
+	switch {
+	case kept:
 		r.text = r.text[len(r.text):]
+	case mode == ReusePoisoned:
+		poison(r.text)
+		*r = reuse{text: r.text[len(r.text):]}
+	default:
+		r.text = r.text[:0]
 	}
-	r.text = r.text[:0]
 }
 
 func poison(b []byte) {
-	if poisonBuild {
-		for i := range b {
-			b[i] = 0xDB
-		}
+	for i := range b {
+		b[i] = 0xDB
 	}
 }
 
@@ -127,7 +141,7 @@ func (p *pool[T]) end(kept bool) {
 }
 
 func (p *pool[T]) rewind(kept bool) {
-	if kept || poisonBuild {
+	if kept {
 		clear(p.objects[:p.taken])
 	}
 	p.taken = 0
@@ -182,9 +196,9 @@ func (s *State) reusedTable(narr, nhash int) *Table {
 	return t
 }
 
-// arrayFor returns a new array part of n elements for t. A protected table is older than the run, and only the host makes it grow.
+// arrayFor returns a new array part of n elements for t. An older table gets ordinary memory: the host can grow it without a barrier.
 func (s *State) arrayFor(t *Table, n int) []Value {
-	if r := s.reuse; r.on && t.protection == writable && pooledLength(n) {
+	if r := s.reuse; r.on && t.stamp == s.stamp && pooledLength(n) {
 		return unsafe.Slice(r.arrays.take(n), n)
 	}
 	return allot[Value](s, n)
@@ -192,7 +206,7 @@ func (s *State) arrayFor(t *Table, n int) []Value {
 
 // nodesFor is arrayFor for the hash part.
 func (s *State) nodesFor(t *Table, n int) []node {
-	if r := s.reuse; r.on && t.protection == writable && pooledLength(n) {
+	if r := s.reuse; r.on && t.stamp == s.stamp && pooledLength(n) {
 		return unsafe.Slice(r.nodes.take(n), n)
 	}
 	return allot[node](s, n)

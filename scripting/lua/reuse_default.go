@@ -2,5 +2,5 @@
 
 package lua
 
-// poisonBuild is false in releases: see reuse_poison.go.
-const poisonBuild = false
+// defaultReuse is the mode of a new State. A build tag changes it: see reuse_poison.go.
+const defaultReuse = ReuseOn

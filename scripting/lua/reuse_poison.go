@@ -2,5 +2,5 @@
 
 package lua
 
-// poisonBuild destroys a run's objects instead of reusing them, so that any test notices a later use of one: make lua-poisoned.
-const poisonBuild = true
+// defaultReuse lets any test notice the use of a run's memory after its end: make lua-poisoned.
+const defaultReuse = ReusePoisoned

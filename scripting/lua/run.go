@@ -34,6 +34,15 @@ func (s *State) BeginRun() {
 	s.begun = true
 }
 
+// InRun calls f where it can be suspended and can stop the run: at once if Lua code is running, otherwise before that of the next run.
+func (s *State) InRun(f func()) {
+	if s.running {
+		f()
+	} else {
+		s.first = f
+	}
+}
+
 func (s *State) enter(f Value, results func(c *Call), args []Value) (err *Error) {
 	if s.running {
 		panic("lua: a run inside a run")
@@ -54,6 +63,10 @@ func (s *State) enter(f Value, results func(c *Call), args []Value) (err *Error)
 	copy(t.stack[t.top+1:], args)
 	fn := t.top
 	t.top += len(args) + 1
+	if first := s.first; first != nil {
+		s.first = nil
+		first()
+	}
 	t.callValue(fn, multipleResults)
 	if results != nil {
 		t.call.base, t.call.n = fn, t.top-fn
@@ -83,7 +96,7 @@ func (s *State) leave(err **Error) {
 func (s *State) Reset() {
 	s.running, s.begun, s.between, s.held = false, false, false, 0
 	s.throwing = 0
-	s.errValue, s.stopErr = Nil, nil
+	s.errValue, s.stopErr, s.first = Nil, nil, nil
 	s.cur = s.main
 	s.closeViews()
 	s.main.reset()
@@ -92,7 +105,8 @@ func (s *State) Reset() {
 	}
 	s.main.env = s.globals
 	if s.reuse.on {
-		s.reuse.end(false)
+		s.reuse.end(false, s.reuseMode)
 	}
+	s.nextStamp()
 	s.library.forget()
 }

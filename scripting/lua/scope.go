@@ -147,7 +147,7 @@ func (fs *funcState) upvalueIndex(name *String, e *expr) int {
 // as an upvalue.
 func (fs *funcState) assignsUpvalue(i int) {
 	for {
-		fs.p.assigns = true
+		fs.p.assigns |= 1 << i
 		u := fs.upvals[i]
 		if u.kind != exprUpvalue {
 			return

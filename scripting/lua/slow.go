@@ -163,7 +163,7 @@ func (t *Thread) setSlow(i uint64) {
 		return
 	}
 	o := v.table()
-	if o.protection != writable || o.meta != nil && t.s.event(o.meta, eventNewIndex).n != tagNil {
+	if o.meta != nil && t.s.event(o.meta, eventNewIndex).n != tagNil {
 		t.slow()
 		return
 	}
@@ -179,6 +179,7 @@ func (t *Thread) setSlow(i uint64) {
 		key, x = t.stack[ci.base+b], ci.cl.p.k[c]
 	}
 	t.longKey(key)
+	o.checkWritable(t.s)
 	t.storeAt(o, o.find(key), key, x)
 }
 

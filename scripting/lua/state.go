@@ -38,7 +38,9 @@ type State struct {
 
 	filter func(c *Call, name string, n float64) float64 // see FilterInputs
 
-	guards guards
+	barrier   barrier
+	guards    guards
+	reuseMode ReuseMode
 }
 
 // runState is the part of a State that belongs to one run. Suspend saves it and Resume restores it. A field that other runs or the host
@@ -46,6 +48,7 @@ type State struct {
 type runState struct {
 	// steps are left of the present slice, and bytes of the present lap; see budget.go.
 	steps, bytes            int64
+	stamp                   stamp // see barrier.go
 	slicesUsed              int64
 	stepsBefore             int64 // used in slices of another length
 	nativeHeld, nativeStart int64 // for counting what natives allocate, see recount
@@ -67,7 +70,8 @@ type runState struct {
 	held     int   // calls of Hold without their Release
 	stopErr  error // why the run is being stopped
 
-	hook *lineHook // nil: no lines are hooked
+	first func()    // see InRun; may be nil
+	hook  *lineHook // nil: no lines are hooked
 
 	reuse      *reuse
 	loading    *Table       // the environment of RunIn; nil in any other run
@@ -85,6 +89,7 @@ const DefaultMaxSource = 1 << 20
 // New returns a state with the whole library, protected as Redis protects it.
 func New() *State {
 	s := &State{runState: runState{reuse: new(reuse)}, names: make(map[string]*String), maxSource: DefaultMaxSource}
+	s.SetReuse(defaultReuse)
 	s.SetBudget(Budget{})
 	for i, name := range eventNames {
 		s.events[i] = s.Intern(name).string()
@@ -155,7 +160,7 @@ func (s *State) NewNative(name string, fn Native) Value { return s.newNative(nam
 
 func (s *State) newNative(name string, fn Native, up []Value) *native {
 	s.ids++
-	return &native{header: header{kind: tagNative}, id: s.ids, name: name, fn: fn, env: s.globals, up: up}
+	return &native{header: header{kind: tagNative}, id: s.ids, stamp: s.stamp, name: name, fn: fn, env: s.globals, up: up}
 }
 
 // Function is a named native, for Register.
@@ -210,7 +215,12 @@ func (s *State) Global(name string) Value { return s.globals.GetStr(name) }
 func (s *State) Globals() *Table { return s.globals }
 
 // SetField sets t[name] = v, even if t is protected, and interns the name. It is for setting up a state.
-func (s *State) SetField(t *Table, name string, v Value) { t.set(s, s.Intern(name), v) }
+func (s *State) SetField(t *Table, name string, v Value) {
+	if t.stamp != s.stamp {
+		s.KeepAlive()
+	}
+	t.set(s, s.Intern(name), v)
+}
 
 // SetStringMeta sets the metatable of all strings, whose __index is a table. Neither may change after that.
 func (s *State) SetStringMeta(t *Table) {
@@ -232,7 +242,7 @@ func (s *State) Protect(t *Table) {
 		if t == nil || t.Readonly() {
 			continue
 		}
-		t.protection = frozen
+		t.stamp |= frozen
 		todo = append(todo, t.meta)
 		for key := Nil; ; {
 			k, v, more, _ := t.Next(key)

@@ -48,6 +48,7 @@ func (s *State) Suspend(a *Suspended) {
 	s.main, s.cur, s.reuse = a.spare.main, a.spare.main, a.spare.reuse
 	s.running, s.begun, s.between, s.held = false, false, false, 0
 	s.short, s.buffer, s.nC = nil, nil, 0
+	s.nextStamp()
 
 	l, kept := s.library, &a.library
 	kept.settings = s.TakeSettings()

@@ -13,13 +13,13 @@ import (
 // that position is needed.
 type Table struct {
 	header
-	protection protection
 	// absent is for metatables: it has a bit for each metamethod that is known to be missing.
 	absent   uint8
 	lsize    uint8 // log2 of the number of nodes
 	id       uint32
 	asize    uint32
 	lastFree uint32 // every node at or above it is in use
+	stamp    stamp
 	arr      unsafe.Pointer
 	node     unsafe.Pointer
 	meta     *Table
@@ -222,11 +222,7 @@ func (t *Table) SetStr(s *State, key string, v Value) {
 	t.setText(s, key, v)
 }
 
-func (t *Table) checkWritable(s *State) {
-	if t.protection != writable {
-		s.beforeProtectedWrite(t)
-	}
-}
+func (t *Table) checkWritable(s *State) { s.beforeWrite(&t.stamp) }
 
 func (t *Table) set(s *State, key, v Value) {
 	t.absent = 0
@@ -503,11 +499,11 @@ func (s *State) looked(n uint32) {
 }
 
 // SetMetatable gives t the metatable m, nil for none. It does not look at __metatable or whether t is
-// read-only.
+// read-only, and has no write barrier: the caller must have just created t. Otherwise use State.SetMetatable.
 func (t *Table) SetMetatable(m *Table) { t.meta = m }
 
 // Metatable returns the metatable of t, nil if it has none.
 func (t *Table) Metatable() *Table { return t.meta }
 
 // Readonly reports whether writing to t raises an error.
-func (t *Table) Readonly() bool { return t.protection == frozen }
+func (t *Table) Readonly() bool { return t.stamp&frozen != 0 }

@@ -10,6 +10,7 @@ type Thread struct {
 	header
 	status  uint8 // of thread...
 	id      uint32
+	stamp   stamp
 	s       *State
 	stack   []Value
 	soft    int // registers at or above it are untouched since the last run; calls check against it
@@ -65,7 +66,7 @@ const (
 func newThread(s *State) *Thread {
 	s.charge(threadSize + initialStack*int64(valueSize))
 	s.ids++
-	t := &Thread{header: header{kind: tagThread}, id: s.ids, s: s, soft: initialStack, handler: -1}
+	t := &Thread{header: header{kind: tagThread}, id: s.ids, stamp: s.stamp, s: s, soft: initialStack, handler: -1}
 	t.stack = make([]Value, initialStack+stackSlack)
 	t.ci = make([]callInfo, 4)
 	t.call = Call{s: s, t: t}
@@ -153,6 +154,7 @@ func (t *Thread) unwound() {
 
 // reset clears what a run has left behind. It takes time only for the registers that the run has used.
 func (t *Thread) reset() {
+	t.closeUpvalues(0) // a failed run leaves them open, and a closure that it has stored would reach the registers of later runs
 	clear(t.stack[:t.soft+stackSlack])
 	for i := 1; i < len(t.ci) && t.ci[i].fn != 0; i++ { // a closure would keep a deleted library's machine code mapped
 		t.ci[i].cl, t.ci[i].fn = nil, 0
@@ -164,7 +166,7 @@ func (t *Thread) reset() {
 	if len(t.ci) > maxCallDepth { // with the extra room, the next overflow would be an error in error handling
 		t.ci = make([]callInfo, 4)
 	}
-	t.top, t.depth, t.open, t.handler = 1, 0, nil, -1
+	t.top, t.depth, t.handler = 1, 0, -1
 }
 
 // maxKeptStack is how many registers stay allocated between runs.

@@ -323,6 +323,7 @@ type userdata struct {
 	viewer   viewer
 	host     any
 	kept     unsafe.Pointer // see Keep
+	stamp    stamp
 }
 
 // toNumber converts as Lua does: a number, or a string that reads as one. Reading a long string draws steps.

@@ -70,6 +70,11 @@ func (t *Thread) run() (yielded bool) {
 			continue
 		case fastSetUpval:
 			u := *(**upvalue)(unsafe.Add(cl.ups, uintptr(operandB(i))))
+			if u.stamp != s.stamp {
+				ci.pc = pc
+				t.opSetUpvalue(i)
+				goto reload
+			}
 			ra := at(base, operandA(i))
 			if ra.n > maxTag && u.v.p == nil {
 				u.v.n = ra.n
@@ -156,12 +161,12 @@ func (t *Thread) run() (yielded bool) {
 						continue
 					}
 					// A new key whose main position has never been used, as in a constructor.
-					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.protection != writable {
+					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.stamp != s.stamp {
 						goto setSlow
 					}
 					n.key = key.value()
 				}
-				if (n.val.n != tagNil || o.meta == nil) && o.protection == writable {
+				if (n.val.n != tagNil || o.meta == nil) && o.stamp == s.stamp {
 					o.absent = 0
 					from := base
 					if uint8(i) == fastSetFieldK {
@@ -187,7 +192,7 @@ func (t *Thread) run() (yielded bool) {
 						goto setSlow
 					}
 					slot := o.slot(uint32(n - 1))
-					if slot.n == tagNil && o.meta != nil || o.protection != writable {
+					if slot.n == tagNil && o.meta != nil || o.stamp != s.stamp {
 						goto setSlow
 					}
 					from := base

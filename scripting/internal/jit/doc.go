@@ -21,8 +21,9 @@
 //     interpreter would have produced. Generated code raises no error: the interpreter repeats the instruction, and does.
 //  2. Every load and store is dominated by the checks of its type and bounds.
 //  3. Generated code calls nothing and allocates nothing. Every cycle in it counts steps, or is a lookup in one table or string.
-//  4. It moves pointers without write barriers, so it runs only while the collector is not marking. Marking cannot begin meanwhile:
+//  4. It moves pointers without Go's write barriers, so it runs only while the collector is not marking. Marking cannot begin meanwhile:
 //     that stops the world, and Go cannot stop a goroutine in generated code. No machine register outlives an exit.
 //  5. A script's constants stay in a data block that is not executable. The code contains only register offsets and 5-bit shift counts.
 //  6. Code is never writable and executable at once. A failure to compile or to map memory leaves the work to the interpreter.
+//  7. It writes only to tables and upvalues that have the run's stamp. The VM's write barrier sees the first write to any other.
 package jit

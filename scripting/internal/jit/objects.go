@@ -42,15 +42,15 @@ func (v Value) integer() bool {
 	return f >= -1<<intBits && f < 1<<intBits && number(float64(int64(f))).N == v.N
 }
 
-// Frozen is the Protection of a table that never changes. Other protected tables may.
+// Frozen is set in the Stamp of a table that never changes.
 const Frozen = 1
 
 // Table is a Lua table.
 type Table struct {
 	_             [2]byte
-	Protection    uint8 // 0: a write needs no check
 	Absent, Lsize uint8
 	_, Asize, _   uint32
+	Stamp         uint64 // see Machine.Stamp
 	Arr, Node     unsafe.Pointer
 	Meta          *Table
 }
@@ -73,12 +73,18 @@ func (s *String) text() string {
 	return unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(s), stringBytes)), s.Size)
 }
 
-// Closure is a Lua function. Ups points to an array of pointers to upvalues, each of which begins with a *Value.
+// Closure is a Lua function. Ups points to an array of pointers to upvalues.
 type Closure struct {
 	_   uint64
 	P   unsafe.Pointer
 	Env *Table
 	Ups unsafe.Pointer
+}
+
+// Upvalue is a variable that closures share.
+type Upvalue struct {
+	V     *Value
+	Stamp uint64 // see Machine.Stamp
 }
 
 // Native is a function in Go.
@@ -169,13 +175,13 @@ const (
 	valueSize = int32(unsafe.Sizeof(Value{}))
 	valueTag  = int32(unsafe.Offsetof(Value{}.N))
 
-	tableProtection = int32(unsafe.Offsetof(Table{}.Protection))
-	tableAbsent     = int32(unsafe.Offsetof(Table{}.Absent))
-	tableLsize      = int32(unsafe.Offsetof(Table{}.Lsize))
-	tableAsize      = int32(unsafe.Offsetof(Table{}.Asize))
-	tableArr        = int32(unsafe.Offsetof(Table{}.Arr))
-	tableNode       = int32(unsafe.Offsetof(Table{}.Node))
-	tableMeta       = int32(unsafe.Offsetof(Table{}.Meta))
+	tableStamp  = int32(unsafe.Offsetof(Table{}.Stamp))
+	tableAbsent = int32(unsafe.Offsetof(Table{}.Absent))
+	tableLsize  = int32(unsafe.Offsetof(Table{}.Lsize))
+	tableAsize  = int32(unsafe.Offsetof(Table{}.Asize))
+	tableArr    = int32(unsafe.Offsetof(Table{}.Arr))
+	tableNode   = int32(unsafe.Offsetof(Table{}.Node))
+	tableMeta   = int32(unsafe.Offsetof(Table{}.Meta))
 
 	nodeSize = int32(unsafe.Sizeof(Node{}))
 	nodeKey  = int32(unsafe.Offsetof(Node{}.Key))
@@ -185,6 +191,8 @@ const (
 	stringHash   = int32(unsafe.Offsetof(String{}.Hash))
 	stringSize   = int32(unsafe.Offsetof(String{}.Size))
 	stringBytes  = int32(unsafe.Sizeof(String{}))
+
+	upvalueStamp = int32(unsafe.Offsetof(Upvalue{}.Stamp))
 
 	closureProto = int32(unsafe.Offsetof(Closure{}.P))
 	closureEnv   = int32(unsafe.Offsetof(Closure{}.Env))

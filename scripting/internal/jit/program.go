@@ -30,6 +30,7 @@ const (
 	closureWord
 	stackRoomWord
 	callRoomWord
+	stampWord
 	nilWord // two words: the value that a lookup finds for a missing key
 
 	firstHome     place = 32 // each slot has a home, for when it has no machine register
@@ -109,7 +110,8 @@ type Exit struct {
 type Machine struct {
 	Stack    []Value // from its register 0 on, as far as calls need not grow it
 	Closure  *Closure
-	CallRoom int // calls that fit on the call stack
+	CallRoom int    // calls that fit on the call stack
+	Stamp    uint64 // machine code writes only to tables and upvalues that have it
 }
 
 // A Program is the machine code for the loops of one function. It is unmapped when it becomes unreachable.
@@ -191,7 +193,7 @@ func (p *Program) Run(e Entry, m *Machine, steps *int64) *Exit {
 	}
 	given, data := min(*steps, maxSteps), (*[nilWord]uint64)(p.data)
 	data[stepsWord], data[closureWord] = uint64(given), uint64(uintptr(unsafe.Pointer(m.Closure)))
-	data[stackRoomWord], data[callRoomWord] = uint64(len(m.Stack)), uint64(m.CallRoom)
+	data[stackRoomWord], data[callRoomWord], data[stampWord] = uint64(len(m.Stack)), uint64(m.CallRoom), m.Stamp
 	n := call(&p.memory.code[e.start], &m.Stack[0], &data[0])
 	if n < 0 {
 		return nil

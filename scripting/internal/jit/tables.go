@@ -146,7 +146,7 @@ func (t *trace) lookupString(table place, sample *Table, key value, node *Node) 
 
 // builtin returns a field that never changes: an intrinsic or a standard library in a read-only table.
 func (t *trace) builtin(table *Table, key value) (value, bool) {
-	if table != nil && table.Protection == Frozen && key.constant() && key.kind == isString {
+	if table != nil && table.Stamp&Frozen != 0 && key.constant() && key.kind == isString {
 		v := t.sampleAt(t.vm.Find(table, key.sample))
 		if intrinsicOf(v) != NoIntrinsic || v.N == TagTable && slices.Contains(t.vm.Libraries[:], (*Table)(v.P)) {
 			return t.literal(v), true
@@ -209,9 +209,8 @@ func (t *trace) setIndex(object, key, v value) {
 		t.op(cmp, ax, cx)
 		t.delegate(equal, "it adds a key to a table")
 	}
-	t.require(sample.Protection == 0, "a table is read-only")
-	t.unary(cmpImm8, field(table, tableProtection), 0)
-	t.guard(notEqual)
+	t.require(sample.Stamp&Frozen == 0, "a table is read-only")
+	t.writeBarrier(table, tableStamp)
 	if sample.Meta == nil {
 		t.guardNoMetatable(table)
 	} else {
@@ -226,6 +225,13 @@ func (t *trace) setIndex(object, key, v value) {
 	if found != nil {
 		t.stored[found] = v.sample
 	}
+}
+
+// writeBarrier leaves a run's first write to an older object to Go. It overwrites CX.
+func (t *trace) writeBarrier(object place, stampOffset int32) {
+	t.op(load, cx, field(object, stampOffset))
+	t.op(cmp, cx, word(stampWord))
+	t.delegate(notEqual, "it changes a table or variable of an earlier call")
 }
 
 func (t *trace) method(object, key value) value {
@@ -321,16 +327,19 @@ func (t *trace) global(name value) value {
 }
 
 // upvalue loads the address of an upvalue's variable into AX, and returns the sample's.
-func (t *trace) upvalue(n int) *Value {
+func (t *trace) upvalue(n int, writes bool) *Value {
 	sample := t.closure()
 	t.op(load, ax, field(ax, closureUps))
 	t.op(load, ax, field(ax, int32(8*n)))
+	if writes {
+		t.writeBarrier(ax, upvalueStamp)
+	}
 	t.op(load, ax, field(ax, 0))
-	return **(***Value)(unsafe.Add(sample.Ups, 8*n))
+	return (*(**Upvalue)(unsafe.Add(sample.Ups, 8*n))).V
 }
 
 func (t *trace) setUpvalue(n int, v value) {
-	variable := t.upvalue(n)
+	variable := t.upvalue(n, true)
 	t.store(field(ax, 0), v.slot, true)
 	t.stored[variable] = v.sample
 	if t.Frame == t.Root {

@@ -122,7 +122,7 @@ func (t *trace) instruction(i Instruction) int {
 			t.set(n, t.literal(Value{}))
 		}
 	case GetUpval:
-		t.set(a, t.narrowIfLikely(t.load(field(ax, 0), t.sampleAt(t.upvalue(i.B)))))
+		t.set(a, t.narrowIfLikely(t.load(field(ax, 0), t.sampleAt(t.upvalue(i.B, false)))))
 	case SetUpval:
 		t.setUpvalue(i.B, t.get(a))
 	case GetGlobal:

@@ -29,6 +29,8 @@ type Host interface {
 
 	// Loading returns the library whose top level is running, or nil.
 	Loading() Library
+	// Use precedes the call of a callback of lib, a result of Loading. It can raise engine.Conflict, or stop the run.
+	Use(lib Library)
 	// Caller returns the call that began the run, or nil outside of one. byClient is false for a trigger or job.
 	Caller() (call *command.Ctx, byClient bool)
 	AllowsOOM() bool
@@ -48,7 +50,7 @@ type Host interface {
 	KeyOnTape(key []byte) string
 }
 
-// A Library is one that is being loaded.
+// A Library is the one that declares a module.
 type Library interface {
 	// Claim reserves a name, and returns false if it is taken.
 	Claim(name string) bool

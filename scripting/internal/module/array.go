@@ -83,9 +83,10 @@ func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
 		clear(grown[at:min(at+chunkBytes, n)])
 		c.Steps(min(chunkBytes, n-at) / bytesPerStep)
 	}
-	if b.bytes = grown[:n]; !v.IsNil() {
-		b.self.Keep(v)
+	if !v.IsNil() {
+		c.State().Keep(b.self, v)
 	}
+	b.bytes = grown[:n]
 }
 
 func (hs *API) newArray(a arrayHandle) lua.Value {

@@ -39,6 +39,7 @@ func (m *Module) Format() byte {
 // Type is a type that a module has declared.
 type Type struct {
 	engine.ModuleType
+	library          Library // nil without upgrade
 	fields           []string
 	fieldTypes       []fieldType
 	names            []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
@@ -98,6 +99,9 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 func (hs *API) declareType(c *lua.Call, lib Library, m *Module) int {
 	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "wake", "rdb")
 	t := &Type{upgrade: d.Get("upgrade", lua.KindFunction), wake: d.Get("wake", lua.KindFunction)}
+	if !t.upgrade.IsNil() { // otherwise a reused handle would keep a deleted library alive
+		t.library = lib
+	}
 	m.NeedsV8 = m.NeedsV8 || t.Wakes()
 	t.declareFields(d)
 	m.Extended = m.Extended || slices.ContainsFunc(t.fieldTypes, func(f fieldType) bool { return f != numberField })

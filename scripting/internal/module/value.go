@@ -143,7 +143,7 @@ func (hs *API) upgrade(c *lua.Call, h *valueHandle) {
 		c.Charge(size)
 		c.Steps(size / bytesPerStep)
 	}
-	hs.state.KeepAlive() // the type may be that of another library, which keeps values
+	hs.host.Use(t.library) // the type may be that of another library
 	// The module must not catch a failure and keep a half-converted value.
 	n := c.CallMulti(hs.state.Global("pcall"), t.upgrade, h.self, lua.Int(from))
 	if !c.Pushed(-n).Truthy() {

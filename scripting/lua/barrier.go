@@ -1,0 +1,84 @@
+package lua
+
+// The write barrier. A value can outlive its run only if the run stores it in an older object, or the host keeps it. The barrier notices
+// the former when it happens, whatever the host has predicted about the code.
+//
+// Every object that can change has a stamp: tables, upvalues, coroutines, natives and handles. It names the run that has created the
+// object or last written to it. A write compares it with the running code's stamp, in the interpreter, in the library and in compiled
+// loops. If they differ, beforeWrite ends the reuse of the run's memory, tells the host, and stamps the object. So only a run's first
+// write to an older object takes the slow path.
+//
+// setfenv needs no barrier, because the end of the run undoes it. Neither do the bytes behind a handle, which hold no Lua values.
+
+import "github.com/evald/evald/scripting/internal/jit"
+
+// A stamp is a run's number above two flags, which only tables have. No run's stamp has a flag, so one comparison covers both.
+// Stamps have 64 bits so that they never repeat.
+type stamp uint64
+
+const (
+	frozen    stamp = jit.Frozen // a write fails
+	guarded   stamp = 2          // a Guard watches for the first write
+	stampStep stamp = 4
+)
+
+// barrier is the State's part.
+type barrier struct {
+	newest  stamp
+	writes  uint64 // that have taken the slow path
+	onWrite func() // may be nil
+}
+
+// OnSharedWrite sets a function that is called before a run's first write to each object that is older than the run. If f panics, the
+// object does not change.
+func (s *State) OnSharedWrite(f func()) { s.barrier.onWrite = f }
+
+// nextStamp makes all existing objects older than the code that runs from now on.
+func (s *State) nextStamp() {
+	s.barrier.newest += stampStep
+	s.stamp = s.barrier.newest
+}
+
+// beforeWrite precedes every write to the object that has this stamp. It raises an error if that is a read-only table.
+func (s *State) beforeWrite(object *stamp) {
+	if *object != s.stamp {
+		s.beforeSharedWrite(object)
+	}
+}
+
+//go:noinline
+func (s *State) beforeSharedWrite(object *stamp) {
+	if *object&frozen != 0 {
+		s.throwReadonly()
+	}
+	s.KeepAlive()
+	if s.barrier.onWrite != nil {
+		s.barrier.onWrite()
+	}
+	if *object&guarded != 0 {
+		s.guards.written()
+	}
+	s.barrier.writes++
+	*object = s.stamp
+}
+
+// SetMetatable is Table.SetMetatable for a table that a script has passed. It raises an error if t is read-only.
+func (s *State) SetMetatable(t, meta *Table) {
+	s.beforeWrite(&t.stamp)
+	t.meta = meta
+}
+
+// Keep is Value.Keep for a handle that may be older than the run.
+func (s *State) Keep(handle, other Value) {
+	s.beforeWrite(&handle.userdata().stamp)
+	handle.Keep(other)
+}
+
+// opSetUpvalue assigns to an upvalue that may be older than the run.
+//
+//go:noinline
+func (t *Thread) opSetUpvalue(i uint64) {
+	u := t.ci[t.depth].cl.upvalue(int(operandB(i) / 8))
+	t.s.beforeWrite(&u.stamp)
+	*u.v = t.stack[t.registerIndex(operandA(i))].clean()
+}
