@@ -248,6 +248,7 @@ func (ks *Keyspace) Suspend(inCommand bool) (a *Suspended, final bool) {
 			db.blocks.keepRetired()
 		}
 	}
+	ks.takeInstant() // it may read TIME after it resumes
 	a.unit, a.noTouch = *u, ks.NoTouch
 	a.now, ks.now = ks.now, max(ks.now, a.now)
 	a.nowUs, ks.nowUs = ks.nowUs, max(ks.nowUs, a.nowUs)

@@ -60,6 +60,7 @@ type Keyspace struct {
 	hashes  timeHeap[hashTimer] // hashes with expiring fields
 	now     int64               // unix ms, frozen during a unit
 	nowUs   int64
+	takenUs int64 // see takeInstant
 	stamps  timestamps
 	turn    turn
 	unit    unit
@@ -105,6 +106,9 @@ type Keyspace struct {
 	OnRest func()
 	// OnRestInTriggers, if set, is the yield hook after History.Open. It may panic to abandon a command, which is then rolled back.
 	OnRestInTriggers func()
+	// NextInstant, if set, is called before a unit would begin at an instant that another has taken. It should call BeginTurn
+	// with a later time.
+	NextInstant func()
 	// Planted, if set, is called before a touch is recorded. It may panic: tests plant bugs with it.
 	Planted func()
 	// ExpirePaused hides expired keys instead of removing them, so that reads change nothing (CLIENT

@@ -124,6 +124,9 @@ func (ks *Keyspace) Begin(undo bool) {
 	if ks.unit.active || ks.turn.prepared != nil {
 		panic("engine: Begin inside a unit, or before its prepared rows are encoded")
 	}
+	if ks.takenUs != 0 {
+		ks.leaveTakenInstant()
+	}
 	ks.unit = unit{active: true, applied: ks.Following, undo: undo, undone: undo, first: ks.turn.touches.Len(), arena: len(ks.turn.arena),
 		events: len(ks.events.list), dirty: ks.stats.Dirty, objects: ks.objects.used, saw: ks.SawNamed()}
 }

@@ -20,7 +20,7 @@ func (r *Runtime) dateAPI() *lua.Table {
 }
 
 func (vm *interpreter) now(c *lua.Call) int {
-	return c.Return1(vm.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(vm.opt.KS.ShowTime() / 1000)) }))
+	return c.Return1(vm.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(vm.opt.KS.ShowMillis())) }))
 }
 
 func (r *Runtime) cryptoAPI() *lua.Table {

@@ -113,7 +113,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
 		"multiplexing_api", s.sockets.Kernel.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,
-		"tcp_port", s.config.AnyPort(), "server_time_usec", s.clock.Micros, "uptime_in_seconds", uptime,
+		"tcp_port", s.config.AnyPort(), "server_time_usec", s.ks.NowMicros(), "uptime_in_seconds", uptime,
 		"uptime_in_days", uptime/86400, "hz", s.config.Hz, "configured_hz", s.config.Hz,
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
 		"io_threads_active", min(1, s.config.IOThreads-1), "clock_offset_ms", s.clock.Offset().Milliseconds(),

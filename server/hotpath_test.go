@@ -50,6 +50,7 @@ func TestHotPathAllocs(t *testing.T) {
 	run("ZSCORE z m")
 	run("INCR k")
 	run("TIME")
+	run("TIME\nTIME\nTIME")
 	run("PING")
 	run("EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0") // NOSCRIPT: an error costs nothing either
 

@@ -149,6 +149,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.clock = clock.New(o.Clock)
+	s.ks.NextInstant = func() { s.clock.Advance(s.ks) }
 	s.tick()
 	s.started, s.saving.lastSave = s.clock.Uptime, s.clock.Millis/1000
 	start := time.Now()

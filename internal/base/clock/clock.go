@@ -16,6 +16,7 @@ type Clock struct {
 	asleep int64        // newest result of slept
 	steady int64        // newest monotonic reading
 	wall   int64        // newest wall-clock reading, with Step
+	loan   loan
 
 	Step int64 // ns by which DEBUG CLOCK STEP has set the wall clock
 
@@ -79,7 +80,7 @@ func (c *Clock) Use(test func() int64) {
 }
 
 func (c *Clock) use(read Source, slept func() int64) {
-	c.read, c.slept, c.Step, c.stopped = read, slept, 0, false
+	c.read, c.slept, c.Step, c.stopped, c.loan = read, slept, 0, false, loan{}
 	c.wall, c.steady = read()
 	c.set(max(c.Nanos, c.wall))
 	if slept != nil {
@@ -102,10 +103,11 @@ func (c *Clock) Tick(ks Keyspace) {
 		c.followGroup(ks)
 	} else {
 		passed := c.measure()
-		now := max(c.Nanos, ks.NowMicros()*1000) + passed // a loaded keyspace may be ahead of the wall clock
+		now := max(c.Nanos, (ks.NowMicros()-c.loan.micros)*1000) + passed // a loaded keyspace may be ahead of the wall clock
 		c.set(now + c.correction(now, passed))
 		ks.BeginTurn(c.Micros)
 	}
+	c.loan = loan{}
 	c.publish()
 }
 

@@ -57,6 +57,7 @@ func (c *Clock) followGroup(ks Keyspace) {
 	// The estimate comes first. If the process pauses between the two readings, the pause is lost and not counted twice.
 	now, known := c.group.Time(ks.Timestamp() * 1000)
 	c.measure()
+	c.set(c.Nanos + c.loan.micros*1000) // clients have seen it
 	if !known && c.lag > 0 {
 		now = max(now-c.lag, ks.Timestamp()*1000)
 	}

@@ -212,7 +212,7 @@ func (hs *API) now(c *lua.Call) int {
 	return c.Return1(hs.time())
 }
 
-func (hs *API) time() lua.Value { return lua.Int(int(hs.ks.ShowTime() / 1000)) }
+func (hs *API) time() lua.Value { return lua.Int(int(hs.ks.ShowMillis())) }
 
 // notify is module.notify(event, key).
 func (hs *API) notify(c *lua.Call) int {
