@@ -115,7 +115,7 @@ func TestTimeOfEachUnit(t *testing.T) {
 		redis.register_trigger{name = 'trigger', prefix = 'watched', callback = note}
 		redis.register_function('twice', function() return {now(), now()} end)
 		redis.register_function('write', function() note() return redis.call('INCR', 'watched') end)
-		redis.register_function('timers', function() for i = 1, 200 do timer.at('k' .. i, 1) end return 1 end)`
+		redis.register_function('timers', function() for i = 1, 200 do timer.after('k' .. i, 1000) end return 1 end)`
 	for _, c := range []struct {
 		name  string
 		reads int
@@ -137,9 +137,11 @@ func TestTimeOfEachUnit(t *testing.T) {
 		})
 	}
 	t.Run("job", func(t *testing.T) {
-		w := newWire(t, startServer(t, withSlowClock).Dial())
+		var clock slowClock
+		w := newWire(t, startServer(t, func(o *Options) { o.Clock = clock.now }).Dial())
 		w.load(library)
 		w.expect("FCALL timers 0", "1")
+		clock.readings.Add(200e6) // 2 s
 		w.until("400", "LLEN noted")
 		wantRising(t, w.do("LRANGE noted 0 -1"), 200, 2)
 	})
