@@ -66,8 +66,11 @@ type Options struct {
 	CountErrors bool
 	// DialShard opens a connection to a node of the cluster that addr, one of Addrs, belongs to. nil stands for Dial.
 	DialShard func(ctx context.Context, addr, node string) (net.Conn, error)
-	// FreshRounds flushes the database between rounds, provided that it was empty on every server at the start.
+	// FreshRounds deletes the run's keys between rounds, provided that the database was empty on every server at the start.
+	// Keys that another client may have written stay, with a warning.
 	FreshRounds bool
+	// Flush lets FreshRounds and Compare flush the database, including the keys that other clients have written since the start.
+	Flush bool
 	// OwnServer says that nothing else uses the server, so a flush covers all its databases.
 	OwnServer bool
 
@@ -234,13 +237,21 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	}
 	fresh := o.FreshRounds && (o.Rounds-first)*len(rates) > 1
 	stale := fresh && o.onServers(ctx, setup.requireEmpty) != nil
+	var data *resetter
+	if fresh && !stale {
+		var err error
+		if data, err = newResetter(ctx, o); err != nil {
+			return nil, err
+		}
+		o.Dial = data.dial
+	}
 	for _, load := range loads {
 		for _, rate := range rates {
 			for round := first; round < o.Rounds; round++ {
 				if fresh && !stale {
-					if err := o.onServers(ctx, setup.flush); err != nil {
+					if err := data.reset(ctx); err != nil {
 						if !refused(err) {
-							return nil, fmt.Errorf("flush between rounds: %w", err)
+							return nil, fmt.Errorf("delete keys between rounds: %w", err)
 						}
 						stale = true
 					}
@@ -261,6 +272,8 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	report.summarise()
 	if stale {
 		report.Warnings = append(report.Warnings, "later rounds ran on the data of earlier ones: use an empty database that may be flushed")
+	} else if fresh && data.left {
+		report.Warnings = append(report.Warnings, keysLeftWarning)
 	}
 	return report, nil
 }

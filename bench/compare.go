@@ -33,6 +33,8 @@ type Comparison struct {
 	Requests int      `json:"requests"` // of a round
 	Changes  []Change `json:"changes"`  // the workload, and then those calls of a mix that the server measures separately
 	Results  []Result `json:"results"`  // Server is 0 for the old version, and 1 for the new one
+
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Change compares the run time of two versions. Change, Low and High are fractions: 0.2 is 20% slower.
@@ -69,7 +71,7 @@ func (c Change) Decided(limit float64) bool { return c.Low > limit || c.High <= 
 
 // Compare measures two custom workloads, which differ only in their code. limit is the slowdown that matters, as a fraction.
 //
-// The server's database must be empty. It is flushed before each round, and then filled by Setup.
+// The server's database must be empty. Before each round the run's keys are deleted (see Options.Flush), and Setup runs.
 // Without Options.Requests, a round has 1,000 to 10,000 requests, fewer for a slow workload.
 func Compare(ctx context.Context, old, changed Options, limit float64) (result *Comparison, err error) {
 	pairs := old.Rounds
@@ -91,11 +93,21 @@ func Compare(ctx context.Context, old, changed Options, limit float64) (result *
 	if err != nil {
 		return nil, err
 	}
+	data, err := newResetter(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", addr, err)
+	}
+	o.Dial, versions[0].o.Dial, versions[1].o.Dial = data.dial, data.dial, data.dial
 	defer func() {
 		cleaning, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Timeout)
 		defer cancel()
-		if failed := errors.Join(cleanUp(ctx, o, nil, addr, found), o.onServer(cleaning, setup.flush)); failed != nil && err == nil {
+		if failed := errors.Join(cleanUp(ctx, o, nil, addr, found), data.reset(cleaning)); failed != nil && err == nil {
 			err = fmt.Errorf("clean up %s: %w", addr, failed)
+		}
+		if data.left && result != nil {
+			result.Warnings = append(result.Warnings, keysLeftWarning)
+		} else if data.left {
+			err = fmt.Errorf("%w (%s)", err, keysLeftWarning)
 		}
 	}()
 	if old.Requests == 0 {
@@ -105,7 +117,7 @@ func Compare(ctx context.Context, old, changed Options, limit float64) (result *
 		versions[0].o.Requests, versions[1].o.Requests = o.Requests, o.Requests
 	}
 	result = &Comparison{Addr: addr, Server: versions[0].server, Requests: o.Requests}
-	if err := result.run(ctx, versions, pairs, limit); err != nil {
+	if err := result.run(ctx, versions, data, pairs, limit); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	return result, nil
@@ -144,12 +156,12 @@ func (v version) roundSize(ctx context.Context) (int, error) {
 }
 
 // run measures so many pairs, or as many as it takes if that is 0. The versions take turns in going first.
-func (c *Comparison) run(ctx context.Context, versions [2]version, pairs int, limit float64) error {
+func (c *Comparison) run(ctx context.Context, versions [2]version, data *resetter, pairs int, limit float64) error {
 	var rounds [2][]Result
 	for pair := -1; pair < cmp.Or(pairs, maxPairs); pair++ { // the first warms up
 		for _, i := range [][]int{{0, 1}, {1, 0}}[pair&1] {
 			v := versions[i]
-			if err := v.o.onServer(ctx, setup.flush); err != nil {
+			if err := data.reset(ctx); err != nil {
 				return err
 			}
 			r, err := measure(ctx, v.o, v.load, c.Addr, 0, pair, true)
@@ -220,7 +232,7 @@ func (s setup) requireEmpty() error {
 	return s.everywhere(func(c *respclient.Client) error {
 		size, err := c.Do("DBSIZE")
 		if err == nil && size.Integer() > 0 {
-			err = errors.New("the database has keys, and a comparison deletes all data before each round: use an empty one")
+			err = errors.New("the database has keys, and each round of a comparison starts without data: use an empty one")
 		}
 		return err
 	})

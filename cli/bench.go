@@ -80,6 +80,8 @@ func benchFlags() []cli.Flag {
 		&cli.BoolFlag{Name: "warmup", Usage: "run an unmeasured round first"},
 		&cli.DurationFlag{Name: "timeout", Usage: "fail if measured requests get no reply for `TIME`", Value: 30 * time.Second},
 		&cli.BoolFlag{Name: "keep", Usage: "leave the benchmark's keys and libraries on the server"},
+		&cli.BoolFlag{Name: "flush", Usage: "with --monitor or --against, flush a database that was empty at the start between rounds, " +
+			"including other clients' keys"},
 		&cli.Uint64Flag{Name: "seed", Usage: "seed for random keys and arguments", Value: 1},
 		&cli.IntFlag{Name: "keyspace", Usage: "number of distinct keys or members", Value: 100_000},
 		&cli.IntFlag{Name: "data-size", Usage: "value size in bytes", Value: 3},
@@ -191,7 +193,7 @@ func (a *App) benchServers(c *cli.Context, o *bench.Options) (*endpoint, error) 
 
 func benchOptions(c *cli.Context) (o bench.Options, err error) {
 	for _, pair := range [][2]string{{"script", "pattern"}, {"function", "pattern"}, {"command", "pattern"},
-		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"},
+		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"}, {"keep", "flush"},
 		{"monitor", "script"}, {"monitor", "function"}, {"monitor", "command"}, {"monitor", "pattern"}} {
 		if c.IsSet(pair[0]) && c.IsSet(pair[1]) && c.String(pair[1]) != "" {
 			return o, fmt.Errorf("--%s and --%s are mutually exclusive", pair[0], pair[1])
@@ -200,11 +202,14 @@ func benchOptions(c *cli.Context) (o bench.Options, err error) {
 	if c.IsSet("dir") && !c.IsSet("monitor") {
 		return o, errors.New("--dir requires --monitor")
 	}
+	if c.Bool("flush") && !c.IsSet("monitor") && !c.IsSet("against") {
+		return o, errors.New("--flush requires --monitor or --against")
+	}
 	if len(repeated(c, "setup")) > 1 || len(repeated(c, "teardown")) > 1 {
 		return o, errors.New("--setup and --teardown take one file each")
 	}
 	o = bench.Options{Warmup: c.Bool("warmup"), Keep: c.Bool("keep"), Seed: c.Uint64("seed"), EvalSHA: c.Bool("evalsha"),
-		Duration: c.Duration("duration"), Timeout: c.Duration("timeout")}
+		Duration: c.Duration("duration"), Timeout: c.Duration("timeout"), Flush: c.Bool("flush")}
 	// In Options, 0 selects the default. On the command line it is an error.
 	for name, value := range map[string]*int{"clients": &o.Clients, "pipeline": &o.Pipeline, "requests": &o.Requests,
 		"rounds": &o.Rounds, "keyspace": &o.Keyspace, "data-size": &o.DataSize} {

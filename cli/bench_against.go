@@ -101,6 +101,9 @@ func (a *App) benchAgainst(c *cli.Context, old, changed bench.Options) error {
 }
 
 func (a *App) writeComparison(result *bench.Comparison, limit float64, asJSON bool) error {
+	for _, warning := range result.Warnings {
+		fmt.Fprintln(a.Err, "warning:", warning)
+	}
 	for _, c := range result.Changes {
 		if c.Unsettled && !c.Exceeds(limit) {
 			fmt.Fprintf(a.Err, "warning: %s may be over %.4g%% slower: raise --rounds or --requests, or use an idle machine\n", c.Name, 100*limit)

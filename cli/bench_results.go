@@ -18,7 +18,7 @@ import (
 // requireSameResults runs one round of each version on servers in this process.
 func (a *App) requireSameResults(ctx context.Context, versions [2]bench.Options) error {
 	sides, now := &verifySides{Options: verify.Options{Progress: func(string, int, int) {}}}, time.Now()
-	defer sides.close(ctx)
+	defer sides.close(ctx, a)
 	if err := sides.open(ctx, a, now); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/tool/ownkeys"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/tool/transfer"
 )
@@ -34,6 +35,8 @@ type endpoint struct {
 	tls            bool
 	trust          *tls.Config // with tls; nil stands for the signers that this machine trusts
 	db             int         // the database the URL names, allDatabases if it names none
+
+	keys *ownkeys.Tracker // nil unless trackKeys has set it
 }
 
 const allDatabases = transfer.AllDatabases
@@ -189,7 +192,7 @@ func (e endpoint) open(ctx context.Context) (net.Conn, error) {
 		conn.Close()
 		return nil, fmt.Errorf("connect to %s: %w", e.addr, err)
 	}
-	return conn, nil
+	return e.adopt(conn)
 }
 
 // openDatabase is open, and selects the database that the URL names.

@@ -18,6 +18,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/ownkeys"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
@@ -160,6 +161,8 @@ func loadLibrary(c *respclient.Client, lib project.File) (*project.Finding, erro
 // sharedServer is a server that exists without the tests: any Redis 7 or evald.
 type sharedServer struct {
 	endpoint
+	app     *App
+	flush   bool // the user allows FLUSHDB
 	project *project.Project
 	added   []string // libraries that were not there before
 
@@ -249,7 +252,7 @@ func (s *sharedServer) prepare(ctx context.Context) (findings []project.Finding,
 		return nil, err
 	}
 	if n := size.Integer(); n > 0 {
-		return nil, fmt.Errorf("%s has %s, and tests delete everything: use an empty server, or another database of it "+
+		return nil, fmt.Errorf("%s has %s, and each test starts without data: use an empty server, or another database of it "+
 			"(redis://%s/9)", s.addr, number(n, "key"), s.addr)
 	}
 	libraries := slices.Concat(s.project.Libraries, bundledFor(s.project.Tests))
@@ -266,7 +269,27 @@ func (s *sharedServer) prepare(ctx context.Context) (findings []project.Finding,
 				"remove it with FUNCTION DELETE %s", s.addr, lib.Name, lib.Name)
 		}
 	}
-	return loadProject(c, &project.Project{Dir: s.project.Dir, Libraries: libraries})
+	findings, err = loadProject(c, &project.Project{Dir: s.project.Dir, Libraries: libraries})
+	if err == nil && !s.flush {
+		c.Close() // it would count as another client
+		err = s.app.trackKeys(ctx, &s.endpoint, ownkeys.Selected, libraries)
+	}
+	return findings, err
+}
+
+// Clear deletes the keys of the tests. Package luatest calls it before each test.
+func (s *sharedServer) Clear(ctx context.Context) error {
+	if !s.flush {
+		_, err := s.keys.Remove(ctx, ownkeys.Selected)
+		return err
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Do("FLUSHDB")
+	return err
 }
 
 // bundledFor returns the libraries of evald whose functions tests name: a Redis does not have them.
@@ -282,15 +305,21 @@ func bundledFor(tests []project.File) (list []project.File) {
 }
 
 // leave removes what the tests have left.
-func (s *sharedServer) leave(ctx context.Context) error {
+func (s *sharedServer) leave(ctx context.Context) (err error) {
+	if s.flush {
+		err = s.Clear(ctx)
+	} else {
+		defer s.keys.Close()
+		err = s.app.removeOwnKeys(ctx, s.endpoint, ownkeys.Selected)
+	}
+	if err != nil {
+		return err
+	}
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if _, err := c.Do("FLUSHDB"); err != nil {
-		return err
-	}
 	for _, name := range s.added {
 		if _, err := c.Do("FUNCTION", "DELETE", name); err != nil {
 			return err

@@ -50,6 +50,7 @@ func (a *App) testCommand() *cli.Command {
 			&cli.StringFlag{Name: "lcov", Usage: "write LCOV coverage to `FILE`"},
 			&cli.StringFlag{Name: "junit", Usage: "write JUnit XML results to `FILE`"},
 			&cli.StringFlag{Name: "redis", Usage: "run the tests on this server, which must be empty: " + addressForms},
+			&cli.BoolFlag{Name: "flush", Usage: "with --redis, flush the database between tests, including other clients' keys"},
 			&cli.DurationFlag{Name: "timeout", Usage: "timeout for each test", Value: luatest.DefaultTimeout},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
@@ -72,6 +73,7 @@ type testRun struct {
 	file        string // the only test file or directory to run, from dir; "" for all
 	options     luatest.Options
 	redis       *endpoint // nil: a server of their own
+	flush       bool
 	coverage    bool
 	lcov, junit string
 	permissions bool
@@ -120,7 +122,7 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.redis = &e
+		t.redis, t.flush = &e, c.Bool("flush")
 	}
 	return t, nil
 }
@@ -186,7 +188,7 @@ func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.Fi
 		if shards, _ := t.redis.shards(ctx); shards != nil { // prepare reports a server that is down
 			return errors.New("--redis needs an unsharded server: tests use keys of any slot")
 		}
-		s := &sharedServer{endpoint: *t.redis, project: p}
+		s := &sharedServer{endpoint: *t.redis, app: t.app, flush: t.flush, project: p}
 		if findings, err = s.prepare(ctx); err != nil {
 			return err
 		}

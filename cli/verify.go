@@ -17,8 +17,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/tool/monitorlog"
+	"github.com/evald/evald/internal/tool/ownkeys"
 	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/tool/verify"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -28,7 +30,7 @@ const verifyHelp = `Replays a MONITOR log twice, and compares every reply, key, 
   evald verify --monitor traffic.log --addr 127.0.0.1:7001,127.0.0.1:7002   two test servers
   evald verify --monitor traffic.log --dir lua --against old/lua            two versions of the scripts
 
-The servers must be empty, and are flushed afterwards.
+The servers must be empty, and the replay's keys are deleted afterwards.
 Exit status: 0 no difference, 1 failed or incomplete run, 2 differences.`
 
 func (a *App) verifyCommand() *cli.Command {
@@ -43,6 +45,7 @@ func (a *App) verifyCommand() *cli.Command {
 			&cli.StringFlag{Name: "against", Usage: "run the older scripts in `DIR` on the first side, and those of --dir on the second"},
 			&cli.StringFlag{Name: "rdb", Usage: "import `FILE` into both sides first"},
 			&cli.BoolFlag{Name: "allow-data", Usage: "accept servers that have keys, which the replay changes; never flush them"},
+			&cli.BoolFlag{Name: "flush", Usage: "flush the servers afterwards and where the log does, including other clients' keys"},
 			&cli.BoolFlag{Name: "json", Usage: "print the report as JSON"},
 		}, accessFlags()...),
 		Action: a.runVerify,
@@ -57,6 +60,8 @@ func (a *App) runVerify(c *cli.Context) error {
 		return noArgs(c)
 	case c.String("addr") == "" && c.String("against") == "":
 		return errors.New("verify: needs --addr to compare servers, or --against to compare versions")
+	case c.Bool("flush") && c.Bool("allow-data"):
+		return errors.New("verify: --flush and --allow-data are mutually exclusive")
 	case c.IsSet("against") && (c.String("dir") == "" || c.String("against") == ""):
 		return errors.New("verify: --against needs the directory of the old scripts, and --dir that of the new ones")
 	}
@@ -102,7 +107,7 @@ func (a *App) verifyLog(c *cli.Context) (_ *verify.Report, err error) {
 		return nil, fmt.Errorf("%s: %w", f.Name(), readErr)
 	}
 	sides := &verifySides{Options: verify.Options{Progress: output.Progress}}
-	defer func() { err = errors.Join(err, sides.close(c.Context)) }()
+	defer func() { err = errors.Join(err, sides.close(c.Context, a)) }()
 	if err := a.prepareSides(c, sides, code, time.UnixMicro(unit[0].Micros), output); err != nil {
 		return nil, err
 	}
@@ -134,6 +139,11 @@ func (a *App) prepareSides(c *cli.Context, s *verifySides, code *verifiedCode, s
 	}
 	if len(s.endpoints) > 2 || slices.ContainsFunc(s.endpoints, func(e endpoint) bool { return e.db > 0 }) {
 		return errors.New("--addr takes one or two servers, without a database: the log names the databases")
+	}
+	if !c.Bool("flush") {
+		if err := s.track(c.Context, a, code, c.Bool("allow-data")); err != nil {
+			return err
+		}
 	}
 	if err := s.open(c.Context, a, start); err != nil {
 		return err
@@ -169,6 +179,33 @@ type verifySides struct {
 	flush     bool // both were empty
 }
 
+// track makes the replay spare the keys of other clients on the servers of --addr. It must precede open.
+func (s *verifySides) track(ctx context.Context, a *App, code *verifiedCode, allowData bool) error {
+	for side := range s.endpoints {
+		e := &s.endpoints[side]
+		info, err := e.do(ctx, "INFO") // a production server that was named by mistake must not be scanned and monitored
+		if err := cmp.Or(err, checkReplayTarget(e.addr, reply.ParseInfo(info.String()), allowData)); err != nil {
+			return err
+		}
+		if err := a.trackKeys(ctx, e, ownkeys.All, code.libraries[side]); err != nil {
+			return err
+		}
+		keys := e.keys
+		s.closers = append(s.closers, keys.Close)
+		s.Shared[side] = &verify.Shared{
+			Owns: func(key string) (bool, error) { return keys.Owns(ctx, key) },
+			Flush: func(db int, all bool) error {
+				if all {
+					db = ownkeys.All
+				}
+				_, err := keys.Remove(ctx, db)
+				return err
+			},
+		}
+	}
+	return nil
+}
+
 // open starts a server in this process for each missing endpoint. If both are missing, their clocks stand still at start.
 func (s *verifySides) open(ctx context.Context, a *App, start time.Time) error {
 	s.Commands, s.VirtualTime = a.Commands(), len(s.endpoints) == 0
@@ -201,14 +238,8 @@ func (s *verifySides) check(allowData bool) error {
 	var ids [2]string
 	for side, server := range s.Servers {
 		info, err := server.Info()
-		switch {
-		case err != nil:
+		if err := cmp.Or(err, checkReplayTarget(server.Name, info, allowData)); err != nil {
 			return err
-		case info.Int("cluster_enabled") != 0 || info["role"] == "slave":
-			return fmt.Errorf("%s is a replica or part of a cluster: use a standalone server", server.Name)
-		case info.Keys() > 0 && !allowData:
-			return fmt.Errorf("%s has %s, and a replay writes: use an empty test server, or --allow-data", server.Name,
-				number(int(info.Keys()), "key"))
 		}
 		ids[side] = cmp.Or(info["run_id"], server.Name)
 	}
@@ -219,13 +250,29 @@ func (s *verifySides) check(allowData bool) error {
 	return nil
 }
 
-func (s *verifySides) close(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+func checkReplayTarget(name string, info reply.Info, allowData bool) error {
+	switch {
+	case info.Int("cluster_enabled") != 0 || info["role"] == "slave":
+		return fmt.Errorf("%s is a replica or part of a cluster: use a standalone server", name)
+	case info.Keys() > 0 && !allowData:
+		return fmt.Errorf("%s has %s, and a replay writes: use an empty test server, or --allow-data", name, number(int(info.Keys()), "key"))
+	}
+	return nil
+}
+
+func (s *verifySides) close(ctx context.Context, a *App) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Minute)
 	defer cancel()
 	if s.flush {
 		for _, e := range s.endpoints {
-			if _, failed := e.do(ctx, "FLUSHALL"); failed != nil {
-				err = fmt.Errorf("flush %s: %w", e.addr, failed)
+			var failed error
+			if e.keys != nil {
+				failed = a.removeOwnKeys(ctx, e, ownkeys.All)
+			} else {
+				_, failed = e.do(ctx, "FLUSHALL")
+			}
+			if failed != nil {
+				err = fmt.Errorf("clean up %s: %w", e.addr, failed)
 			}
 		}
 	}

@@ -221,7 +221,7 @@ func TestTestsOnRedis(t *testing.T) {
 	}
 
 	do("SET", "precious", "1")
-	if out := evald("test", "--redis", addr, "coupons"); !strings.Contains(out, "has 1 key, and tests delete everything") {
+	if out := evald("test", "--redis", addr, "coupons"); !strings.Contains(out, "has 1 key, and each test starts without data") {
 		t.Errorf("a server with data: %s", out)
 	}
 	out := evald("test", "--redis", "redis://"+addr+"/9", "coupons")

@@ -3,6 +3,7 @@ package luatest
 // This file has what happens on the server: calls, its clock, and bringing it back to nothing between two tests.
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -32,12 +33,20 @@ type session struct {
 // one before still running.
 const day = int64(24 * time.Hour / time.Microsecond)
 
+// A clearingServer is a Server that deletes the data of a test itself, because it may also have that of other clients.
+type clearingServer interface {
+	Clear(context.Context) error
+}
+
 // fresh gives the test that comes next an empty server.
 func (r *runner) fresh() error {
 	if err := r.connect(); err != nil {
 		return err
 	}
 	c := r.main.client
+	if s, ok := r.server.(clearingServer); ok {
+		return errors.Join(s.Clear(r.ctx), r.forgetCallbackFailures())
+	}
 	if !r.server.Own() {
 		_, err := c.Do("FLUSHDB")
 		return errors.Join(err, r.forgetCallbackFailures())

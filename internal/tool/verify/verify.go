@@ -48,6 +48,7 @@ type unit struct {
 // Options describe a comparison.
 type Options struct {
 	Servers  [2]*Server
+	Shared   [2]*Shared // nil for a server whose keys may all be deleted
 	Commands *command.Table
 	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
 	VirtualTime bool
@@ -97,6 +98,13 @@ func (v *Verifier) tolerance() int64 {
 
 // Add replays a single call or a transaction, now or with the next ones.
 func (v *Verifier) Add(calls ...Call) error {
+	if i := slices.IndexFunc(calls, Call.isFlush); i >= 0 && v.Shared != [2]*Shared{} {
+		return v.addFlush(calls, i)
+	}
+	return v.add(calls)
+}
+
+func (v *Verifier) add(calls []Call) error {
 	if len(calls) == 0 {
 		return nil
 	}
@@ -168,7 +176,11 @@ func (v *Verifier) run(side int) error {
 				tape = u.outcomes[0][i].tape
 			}
 			s.send("SELECT", strconv.Itoa(c.DB))
-			s.send(v.taper.request(c, side, now, tape)...)
+			if v.Shared[side] != nil && c.isFlush() {
+				s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
+			} else {
+				s.send(v.taper.request(c, side, now, tape)...)
+			}
 		}
 		s.send(s.probe(u.keys, smallValues)...)
 		ends = append(ends, s.send("EXEC"))
@@ -296,11 +308,16 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 }
 
 // dropRaced deletes, on both sides, the keys that an expiry has made different. Later calls can then be compared again.
+// A key that the replay has not made stays, and so does its difference.
 func (v *Verifier) dropRaced() error {
 	defer clear(v.raced)
 	for key := range v.raced {
 		s, err := v.snapshots([]monitorlog.Key{key})
-		if err == nil && v.compareKey(key, s, 0, v.tolerance()) != nil {
+		drop := err == nil && v.compareKey(key, s, 0, v.tolerance()) != nil
+		if drop {
+			drop, err = v.owns(key.Name)
+		}
+		if drop {
 			err = v.OnBoth("EVAL", "redis.call('SELECT', ARGV[1]) redis.call('DEL', KEYS[1])", "1", key.Name, strconv.Itoa(key.DB))
 		}
 		if err != nil {
