@@ -212,13 +212,14 @@ func (vm *interpreter) aclCheckCmd(c *lua.Call) int {
 	if v.IsNil() {
 		vm.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
 	}
-	if v.IsString() {
+	if v.IsString() { // only in a recording of release 0.6.0
 		vm.throw(c, v.Str())
 	}
 	return c.Return1(v)
 }
 
-// permitted returns whether the client may run ctx.Args, nil if there is no such command, or the text of another error.
+// permitted returns whether the client may run ctx.Args, or nil if there is no such command. Unlike in Redis 8.8, the number
+// of arguments does not matter (TestLenientAPIArguments).
 func (vm *interpreter) permitted(ctx *command.Ctx) lua.Value {
 	spec, err := vm.opt.Env.Table.Resolve(ctx.Args)
 	if err != nil {
@@ -226,9 +227,6 @@ func (vm *interpreter) permitted(ctx *command.Ctx) lua.Value {
 	}
 	if spec == nil {
 		return lua.Nil
-	}
-	if command.CheckArity(spec, ctx.Args) != nil {
-		return vm.state.Intern("ERR Wrong number of args for redis.acl_check_cmd()")
 	}
 	ctx.Spec = spec
 	if client, ok := ctx.Client.(interface{ Permitted(*command.Ctx) bool }); ok { // a question is no ACL LOG entry

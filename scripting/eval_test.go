@@ -195,3 +195,14 @@ func BenchmarkFcall(b *testing.B) {
 		w.run(raw)
 	}
 }
+
+// Redis 8.8 refuses these calls, but scripts for earlier releases of evald make them.
+func TestLenientAPIArguments(t *testing.T) {
+	w := newWorld(t)
+	for _, script := range []string{"return redis.acl_check_cmd('set', KEYS[1])", "return redis.acl_check_cmd('get')",
+		"return redis.acl_check_cmd('get', KEYS[1], 'more')"} {
+		if got := w.do("EVAL", script, "1", "k"); got != ":1\r\n" {
+			t.Errorf("%s = %q, want 1", script, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -16,7 +17,11 @@ func TestLuaAPIArguments(t *testing.T) {
 			"3.5, 'x'", "-0.5, 'x'", "0, {}", "'get'", "'get', 'k'", "'get', 'k', 'l'", "'get', {}", "'object'", "'object', 'x'",
 			"'object', 'encoding'"} {
 			script := "return redis." + name + "(" + args + ")"
-			if got, want := c.Try("EVAL", script, "0"), peer.Try("EVAL", script, "0"); got != want {
+			want := peer.Try("EVAL", script, "0")
+			if strings.Contains(want, "Wrong number of args for redis.acl_check_cmd") { // see docs/reference/compatibility.md
+				want = peer.Try("EVAL", "return true", "0")
+			}
+			if got := c.Try("EVAL", script, "0"); got != want {
 				t.Errorf("%s: got %s, want %s", script, got, want)
 			}
 		}

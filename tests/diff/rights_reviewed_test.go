@@ -20,9 +20,6 @@ func reviewedRights() []reviewed {
 		{why: "the command takes another number of arguments since 7.2, or here", is: func(d *decision) bool {
 			return d.spec != nil && !fits(arityBefore(d.spec), d.args) && fits(d.spec.Arity, d.args)
 		}},
-		{why: "redis.acl_check_cmd checks the number of arguments, as in Redis 8.8", is: func(d *decision) bool {
-			return (d.spec == nil || !fits(d.spec.Arity, d.args)) && strings.HasPrefix(d.own, "ERR Wrong number of args for redis.acl_check_cmd")
-		}},
 		{why: "Redis checks no key where it cannot find all of them, even if the command runs, as PFMERGE with one key; here those found count", is: func(d *decision) bool {
 			return refusesKey(d, d.own) && !refusesKey(d, d.redis) && !d.keysAreClear()
 		}},
