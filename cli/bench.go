@@ -118,7 +118,7 @@ func (a *App) bench(c *cli.Context) error {
 	if c.IsSet("against") && !c.IsSet("addr") {
 		server = nil
 	}
-	if err := benchWorkload(c, &o, server); err != nil {
+	if err := a.benchWorkload(c, &o, server); err != nil {
 		return err
 	}
 	o.CountErrors = len(o.Calls) > 0 || c.IsSet("monitor") || c.IsSet("max-errors")
@@ -134,7 +134,7 @@ func (a *App) bench(c *cli.Context) error {
 	var old bench.Options
 	if c.IsSet("monitor") {
 		err = a.benchMonitor(c, &o, &old)
-	} else if old, err = earlierVersion(c, o); err != nil {
+	} else if old, err = a.earlierVersion(c, o); err != nil {
 		err = fmt.Errorf("--against: %w", err)
 	}
 	if err != nil {

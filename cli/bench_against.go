@@ -24,18 +24,18 @@ const (
 )
 
 // earlierVersion returns the workload with the script or library of --against in place of its own.
-func earlierVersion(c *cli.Context, o bench.Options) (bench.Options, error) {
+func (a *App) earlierVersion(c *cli.Context, o bench.Options) (bench.Options, error) {
 	file := c.String("against")
 	if len(o.Calls) == 1 && o.Calls[0].Script != "" {
 		o.Calls = slices.Clone(o.Calls)
 		var err error
-		o.Calls[0].Script, err = benchScript(file)
+		o.Calls[0].Script, err = a.benchScript(file)
 		return o, err
 	}
 	if len(o.Libraries) == 0 {
 		return o, errors.New("it needs --script FILE, --library FILE, or --monitor LOG with --dir")
 	}
-	old, err := benchLibrary(file)
+	old, err := a.benchLibrary(file)
 	if err != nil {
 		return o, err
 	}

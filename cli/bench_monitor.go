@@ -14,16 +14,15 @@ import (
 	"github.com/evald/evald/bench"
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
 )
 
 // benchMonitor sets the requests of o, and of old if two directories are compared. One connection keeps the order of the log.
 func (a *App) benchMonitor(c *cli.Context, o, old *bench.Options) error {
-	current, err := scriptsIn(c.String("dir"))
+	current, err := a.scriptsIn(c.String("dir"))
 	if err != nil {
 		return fmt.Errorf("--dir: %w", err)
 	}
-	previous, err := scriptsIn(c.String("against"))
+	previous, err := a.scriptsIn(c.String("against"))
 	if err != nil {
 		return fmt.Errorf("--against: %w", err)
 	}
@@ -81,11 +80,11 @@ func (a *App) readMonitorLog(name string) (*monitorlog.Log, error) {
 }
 
 // scriptsIn returns the scripts of a directory, or nil for "".
-func scriptsIn(dir string) (scripts []monitorlog.Script, err error) {
+func (a *App) scriptsIn(dir string) (scripts []monitorlog.Script, err error) {
 	if dir == "" {
 		return nil, nil
 	}
-	p, err := project.Read(dir)
+	p, err := a.readProject(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // benchWorkload sets the workload of o. server has the headers of functions that no --library has, and may be nil.
-func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err error) {
+func (a *App) benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err error) {
 	if s := c.String("pattern"); s != "" {
 		o.Patterns = strings.Split(s, ",")
 	}
@@ -27,7 +27,7 @@ func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err erro
 		if !c.IsSet(name) {
 			continue
 		}
-		if *source, err = benchScript(c.String(name)); err != nil {
+		if *source, err = a.benchScript(c.String(name)); err != nil {
 			return fmt.Errorf("--%s: %w", name, err)
 		}
 	}
@@ -36,7 +36,7 @@ func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err erro
 		libraries = append(libraries, repeated(c, "script")...)
 	}
 	for _, path := range libraries {
-		lib, err := benchLibrary(path)
+		lib, err := a.benchLibrary(path)
 		if err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err erro
 	}
 	headers := benchHeaders{c.Context, o.Libraries, server}
 	for _, line := range repeated(c, "command") {
-		call, err := parseBenchCommand(line)
+		call, err := a.parseBenchCommand(line)
 		if err == nil {
 			call, err = headers.byName(call)
 		}
@@ -53,7 +53,7 @@ func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err erro
 		}
 		o.Calls = append(o.Calls, call)
 	}
-	if err := benchTarget(c, o, headers); err != nil {
+	if err := a.benchTarget(c, o, headers); err != nil {
 		return err
 	}
 	switch {
@@ -66,7 +66,7 @@ func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err erro
 }
 
 // benchTarget handles --script and --function, with their --keys and --args.
-func benchTarget(c *cli.Context, o *bench.Options, headers benchHeaders) error {
+func (a *App) benchTarget(c *cli.Context, o *bench.Options, headers benchHeaders) error {
 	scripts, functions := repeated(c, "script"), repeated(c, "function")
 	if len(functions) == 0 && !slices.ContainsFunc(scripts, namesFile) {
 		if c.IsSet("keys") || c.IsSet("args") {
@@ -101,7 +101,7 @@ func benchTarget(c *cli.Context, o *bench.Options, headers benchHeaders) error {
 		call.Name, call.Args = functions[0], append([]string{"FCALL", functions[0]}, call.Args...)
 	} else {
 		call.Name = filepath.Base(scripts[0])
-		call.Script, err = benchScript(scripts[0])
+		call.Script, err = a.benchScript(scripts[0])
 	}
 	if err == nil && len(keys) == 0 && allNamed(args) {
 		call, err = headers.byNameIfDeclared(call, args)
@@ -113,8 +113,8 @@ func benchTarget(c *cli.Context, o *bench.Options, headers benchHeaders) error {
 }
 
 // benchLibrary reads a file that must be a library.
-func benchLibrary(path string) (bench.Library, error) {
-	source, err := project.ReadSource(path)
+func (a *App) benchLibrary(path string) (bench.Library, error) {
+	source, err := a.readSource(path)
 	if err == nil && project.LibraryName(source) == "" {
 		err = fmt.Errorf("%s is not a function library: it must begin with #!lua name=NAME", path)
 	}
@@ -128,7 +128,7 @@ func namesFile(s string) bool {
 }
 
 // parseBenchCommand parses "[WEIGHT] COMMAND ARG...".
-func parseBenchCommand(line string) (call bench.Call, err error) {
+func (a *App) parseBenchCommand(line string) (call bench.Call, err error) {
 	words, err := reply.Words(line)
 	if err != nil {
 		return call, errors.New("unbalanced quotes")
@@ -149,14 +149,14 @@ func parseBenchCommand(line string) (call bench.Call, err error) {
 			return call, errors.New("missing number of keys")
 		}
 		call.Name, call.Args = filepath.Base(words[1]), words[2:]
-		call.Script, err = benchScript(words[1])
+		call.Script, err = a.benchScript(words[1])
 	}
 	return call, err
 }
 
 // benchScript reads a file that must be a script.
-func benchScript(path string) (string, error) {
-	source, err := project.ReadSource(path)
+func (a *App) benchScript(path string) (string, error) {
+	source, err := a.readSource(path)
 	switch {
 	case err != nil:
 		return "", err

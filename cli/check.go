@@ -74,7 +74,7 @@ func (a *App) checkPaths(c *cli.Context, paths []string) error {
 			policy.listRules(a.Out)
 			return nil
 		}
-		files, included, err := sourcesIn(path)
+		files, included, err := a.sourcesIn(path)
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func holdsStore(dir string) bool {
 }
 
 // sourcesIn reads a Lua file, or those of a folder of functions, and what they include.
-func sourcesIn(path string) (files, included []sourceFile, err error) {
+func (a *App) sourcesIn(path string) (files, included []sourceFile, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil, fmt.Errorf("there is no %s", path)
@@ -111,13 +111,13 @@ func sourcesIn(path string) (files, included []sourceFile, err error) {
 		return nil, nil, err
 	}
 	if info.IsDir() {
-		p, err := project.Read(path)
+		p, err := a.readProject(path)
 		if err != nil {
 			return nil, nil, err
 		}
 		return projectSources(p), includedSources(p), nil
 	}
-	p, f, err := project.ReadFile(path)
+	p, f, err := a.readProjectFile(path)
 	if err != nil {
 		return nil, nil, err
 	}

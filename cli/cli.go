@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
@@ -49,10 +50,14 @@ type App struct {
 	Local func(o LocalOptions) (LocalServer, error)
 	// LocalConsole, if set, serves the web console of a server from Local on a loopback port. Port 0 means any free one.
 	LocalConsole func(s LocalServer, port int) (url string, stop func(), err error)
+
+	warned *sync.Map // the warnings about settings that this Run has shown
 }
 
 // Run runs one command line, args[0] being the program's name, and returns the exit code.
 func (a *App) Run(ctx context.Context, args []string) int {
+	app := *a
+	a, app.warned = &app, new(sync.Map)
 	args = asRedisCLI(args)
 	run := a.runCommand
 	if asRedis(args) {

@@ -55,7 +55,7 @@ func (a *App) debug(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	source, err := project.ReadSource(what)
+	source, err := a.readSource(what)
 	if errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "\\ ") && !strings.HasSuffix(what, ".lua") {
 		if source = servedScript(c.Context, e, what); source != "" || !strings.Contains(what, "/") {
 			err = nil

@@ -61,7 +61,7 @@ func (a *App) deployCommand() *cli.Command {
 }
 
 func (a *App) deploy(c *cli.Context, dir string) error {
-	p, err := project.Read(dir)
+	p, err := a.readProject(dir)
 	history := c.Bool("back") || c.Bool("versions") // these need only the names of the libraries
 	switch {
 	case err != nil && (p == nil || !history):

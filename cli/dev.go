@@ -158,7 +158,7 @@ func (d *dev) server(c *cli.Context) (addr string, stop func(), err error) {
 
 // serve loads the folder, and again whatever changes, until ctx ends.
 func (d *dev) serve(ctx context.Context, addr string) error {
-	p, err := project.Read(d.dir)
+	p, err := d.app.readProject(d.dir)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (d *dev) serve(ctx context.Context, addr string) error {
 
 // update loads what has changed since the last time, and tests it. A file with an error is shown, and changes nothing.
 func (d *dev) update(ctx context.Context) error {
-	p, err := project.Read(d.dir)
+	p, err := d.app.readProject(d.dir)
 	if err != nil {
 		fmt.Fprintf(d.out, "%s\n", d.colour.Red(err.Error()))
 		return nil

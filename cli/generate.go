@@ -55,7 +55,7 @@ func (a *App) described(dir []string) ([]generate.Library, error) {
 	if len(dir) == 0 {
 		return generate.Bundled(), nil
 	}
-	p, err := project.Read(dir[0])
+	p, err := a.readProject(dir[0])
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func (a *App) flattenCommand() *cli.Command {
 			case out != "":
 				return a.flatten(source, out)
 			}
-			text, err := project.ReadSource(source)
+			text, err := a.readSource(source)
 			if err == nil {
 				_, err = io.WriteString(a.Out, text)
 			}
@@ -143,7 +143,7 @@ func (a *App) flattenCommand() *cli.Command {
 }
 
 func (a *App) flatten(dir, out string) error {
-	p, err := project.Read(dir)
+	p, err := a.readProject(dir)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (a *App) profile(c *cli.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	code, err := findProfiled(ctx, servers, name)
+	code, err := a.findProfiled(ctx, servers, name)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ type cachedScript struct {
 }
 
 // findProfiled resolves a name once, so that all shards and all steps mean the same version of a script.
-func findProfiled(ctx context.Context, servers []endpoint, name string) (profiled, error) {
+func (a *App) findProfiled(ctx context.Context, servers []endpoint, name string) (profiled, error) {
 	code := profiled{id: name, file: name}
 	var cached []cachedScript
 	meant := map[string]bool{}
@@ -51,7 +51,7 @@ func findProfiled(ctx context.Context, servers []endpoint, name string) (profile
 		}
 	}
 	if project.IsLua(name) && len(meant) == 0 {
-		return findCopy(ctx, cached, name)
+		return a.findCopy(ctx, cached, name)
 	}
 	used := lastUsed(cached, func(s cachedScript) bool { return meant[s.sha] })
 	if used == nil {
@@ -71,9 +71,9 @@ func findProfiled(ctx context.Context, servers []endpoint, name string) (profile
 }
 
 // findCopy finds the script with the code of a file. It may differ in comments and whitespace.
-func findCopy(ctx context.Context, cached []cachedScript, file string) (code profiled, err error) {
+func (a *App) findCopy(ctx context.Context, cached []cachedScript, file string) (code profiled, err error) {
 	code.file = filepath.ToSlash(file)
-	if code.original, err = project.ReadSource(file); err != nil {
+	if code.original, err = a.readSource(file); err != nil {
 		return code, err
 	}
 	if project.LibraryName(code.original) != "" {

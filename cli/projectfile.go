@@ -1,6 +1,6 @@
 package cli
 
-// This file reads a project's settings for `evald deploy` and `evald dev`.
+// This file reads projects and their settings.
 
 import (
 	"errors"
@@ -15,6 +15,38 @@ import (
 	"github.com/evald/evald/internal/lua/projectfile"
 	"github.com/evald/evald/project"
 )
+
+// readProject is project.Read, and shows the warnings.
+func (a *App) readProject(dir string) (*project.Project, error) {
+	p, err := project.Read(dir)
+	a.warnOfSettings(p)
+	return p, err
+}
+
+// readProjectFile is project.ReadFile, and shows the warnings.
+func (a *App) readProjectFile(name string) (*project.Project, project.File, error) {
+	p, f, err := project.ReadFile(name)
+	a.warnOfSettings(p)
+	return p, f, err
+}
+
+// readSource is project.ReadSource, and shows the warnings.
+func (a *App) readSource(name string) (string, error) {
+	_, f, err := a.readProjectFile(name)
+	return f.Source, err
+}
+
+// warnOfSettings shows each warning once, although a command may read a project many times. p may be nil.
+func (a *App) warnOfSettings(p *project.Project) {
+	if p == nil {
+		return
+	}
+	for _, warning := range p.Warnings {
+		if _, shown := a.warned.LoadOrStore(warning, true); !shown {
+			fmt.Fprintln(a.Err, "warning:", warning)
+		}
+	}
+}
 
 // projectSettings is the content of project.SettingsFile.
 type projectSettings struct{ projectfile.Settings }

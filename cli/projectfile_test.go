@@ -23,7 +23,7 @@ func TestReadSettings(t *testing.T) {
 		`{"breaking_changes": "yes"}`: "want refuse or warn",
 
 		`{"breaking_changes": "refuse", "breaking_changes": "warn"}`:                      "duplicate",
-		`{"clients": [{"language": "ts", "file": "a.ts"}]}`:                               `unknown field "file"`,
+		`{"clients": [{"language": "ts", "file": "a.ts"}]}`:                               `client 1 has the out ""`,
 		`{"clients": [{"language": "rust", "out": "a.rs"}]}`:                              "want one of ts, python, go",
 		`{"clients": [{"language": "ts"}]}`:                                               "relative to the project",
 		`{"clients": [{"language": "ts", "out": "a"}, {"language": "go", "out": "./a"}]}`: "two clients",

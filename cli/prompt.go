@@ -23,7 +23,6 @@ import (
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
 )
 
 func (a *App) promptCommand() *cli.Command {
@@ -224,7 +223,7 @@ func (a *App) promptOptions(c *cli.Context) (prompt.Options, error) {
 		}
 		o.Debug = &prompt.Debug{
 			Sync: c.Bool("ldb-sync-mode"),
-			Load: func() ([]string, error) { return evalFile(c.String("eval"), c.Args().Slice()) },
+			Load: func() ([]string, error) { return a.evalFile(c.String("eval"), c.Args().Slice()) },
 		}
 		return o, nil
 	}
@@ -341,7 +340,7 @@ func (a *App) promptArguments(c *cli.Context, args []string) ([]string, error) {
 	}
 	if file := c.String("eval"); file != "" {
 		var err error
-		if args, err = evalFile(file, args); err != nil {
+		if args, err = a.evalFile(file, args); err != nil {
 			return nil, err
 		}
 	}
@@ -368,8 +367,8 @@ func (a *App) promptArguments(c *cli.Context, args []string) ([]string, error) {
 }
 
 // evalFile returns the command that runs the script in a file. A comma stands between the keys and the other arguments.
-func evalFile(file string, args []string) ([]string, error) {
-	script, err := project.ReadSource(file)
+func (a *App) evalFile(file string, args []string) ([]string, error) {
+	script, err := a.readSource(file)
 	if err != nil {
 		return nil, fmt.Errorf("--eval: %w", err)
 	}

@@ -95,7 +95,7 @@ func (d *scriptDump) present() (map[string]project.File, error) {
 	if missing(d.dir) {
 		return nil, nil
 	}
-	p, err := project.Read(d.dir)
+	p, err := d.app.readProject(d.dir)
 	if err != nil {
 		return nil, err
 	}

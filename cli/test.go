@@ -129,7 +129,7 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 
 // run reads the folder, runs its tests and reports them.
 func (t *testRun) run(ctx context.Context) error {
-	p, err := project.Read(t.dir)
+	p, err := t.app.readProject(t.dir)
 	if err != nil {
 		return exitCode{testsBroken, err}
 	}

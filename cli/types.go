@@ -54,7 +54,7 @@ func (a *App) typesCommand() *cli.Command {
 }
 
 func (a *App) writeTypes(dir string) error {
-	p, err := project.Read(dir)
+	p, err := a.readProject(dir)
 	if err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func (a *App) runVerify(c *cli.Context) error {
 }
 
 func (a *App) verifyLog(c *cli.Context) (_ *verify.Report, err error) {
-	code, err := readVerifiedCode(c.String("against"), c.String("dir"))
+	code, err := a.readVerifiedCode(c.String("against"), c.String("dir"))
 	if err != nil {
 		return nil, err
 	}
@@ -291,13 +291,13 @@ type verifiedCode struct {
 	called    map[string]bool
 }
 
-func readVerifiedCode(against, dir string) (*verifiedCode, error) {
+func (a *App) readVerifiedCode(against, dir string) (*verifiedCode, error) {
 	code := &verifiedCode{dirs: [2]string{cmp.Or(against, dir), dir}, versions: map[string][2]string{}, called: map[string]bool{}}
 	if dir == "" {
 		return code, nil
 	}
 	for side, dir := range code.dirs {
-		p, err := project.Read(dir)
+		p, err := a.readProject(dir)
 		if err != nil {
 			return nil, err
 		}

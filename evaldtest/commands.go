@@ -54,6 +54,11 @@ func (s *Server) load(folder fs.FS) error {
 	if err != nil {
 		return err
 	}
+	for _, warning := range p.Warnings {
+		if s.options.Log != nil {
+			s.options.Log.Warn(warning)
+		}
+	}
 	for _, f := range p.Libraries {
 		s.callbacks.loaded(f)
 		if err := s.loadFile(f, "FUNCTION", "LOAD", "REPLACE", f.Source); err != nil {

@@ -29,10 +29,10 @@ type loader struct {
 }
 
 // readPrelude returns the prelude's path from the settings, or "". Settings that name none must be well-formed, because a mistake may
-// hide it. The commands that use the other settings validate those.
-func readPrelude(dir string, fsys fs.FS) (string, error) {
+// hide it. The commands that use the other settings validate those. It also sets p.Warnings.
+func (p *Project) readPrelude(fsys fs.FS) (string, error) {
 	if _, onDisk := fsys.(confined); onDisk {
-		fsys = os.DirFS(dir) // unlike an included file, the settings may be a link that leads out of the project
+		fsys = os.DirFS(p.Dir) // unlike an included file, the settings may be a link that leads out of the project
 	}
 	data, err := fs.ReadFile(fsys, SettingsFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -42,12 +42,16 @@ func readPrelude(dir string, fsys fs.FS) (string, error) {
 	if err == nil {
 		text, err = textfile.Decode(data)
 	}
+	file := filepath.Join(p.Dir, SettingsFile)
+	for _, warning := range projectfile.Warnings([]byte(text)) {
+		p.Warnings = append(p.Warnings, file+": "+warning)
+	}
 	var settings struct{ Prelude string }
 	if err == nil && (json.Unmarshal([]byte(text), &settings) != nil || settings.Prelude == "") {
 		err = new(projectfile.Settings).Decode([]byte(text))
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", filepath.Join(dir, SettingsFile), err)
+		return "", fmt.Errorf("%s: %w", file, err)
 	}
 	return settings.Prelude, nil
 }
@@ -106,7 +110,7 @@ func (l *loader) flatten(f File, withPrelude bool) (File, error) {
 
 // addAll flattens the files and adds those that are not part of another. After an error it still adds the others.
 func (p *Project) addAll(files []File, fsys fs.FS) error {
-	prelude, err := readPrelude(p.Dir, fsys)
+	prelude, err := p.readPrelude(fsys)
 	if !slices.ContainsFunc(files, File.isScript) {
 		err = nil // nothing here gets the prelude
 	}

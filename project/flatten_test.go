@@ -65,15 +65,13 @@ func TestBrokenIncludes(t *testing.T) {
 // No script is read without its prelude because of a mistake in the settings.
 func TestMalformedSettings(t *testing.T) {
 	for text, want := range map[string]string{
-		`{prelude: "p.lua"}`:                "line 1",
-		`{'prelude': 'p.lua'}`:              "line 1",
-		`{“prelude”: “p.lua”}`:              "line 1",
-		"{\n\"prelude\": \"p.lua\",\n}":     "line 2: JSON allows no trailing comma",
-		`{"prelud": "p.lua"}`:               `unknown field "prelud"`,
-		`{"scripts": {"prelude": "p.lua"}}`: `unknown field "scripts"`,
-		`{"prel`:                            "line 1",
-		"":                                  "want one JSON object",
-		"\xff\xfe{":                         "UTF-16",
+		`{prelude: "p.lua"}`:            "line 1",
+		`{'prelude': 'p.lua'}`:          "line 1",
+		`{“prelude”: “p.lua”}`:          "line 1",
+		"{\n\"prelude\": \"p.lua\",\n}": "line 2: JSON allows no trailing comma",
+		`{"prel`:                        "line 1",
+		"":                              "want one JSON object",
+		"\xff\xfe{":                     "UTF-16",
 	} {
 		dir := folder(t, map[string]string{"a.lua": "return x", "p.lua": "local x = 1", project.SettingsFile: text})
 		_, inDir := project.Read(dir)
@@ -87,6 +85,22 @@ func TestMalformedSettings(t *testing.T) {
 		library := map[string]string{"a.lua": "#!lua name=a\n", "a_test.lua": "", project.SettingsFile: text}
 		if _, err := project.Read(folder(t, library)); err != nil {
 			t.Errorf("settings %q: got %v for a project without scripts, which needs no prelude", text, err)
+		}
+	}
+}
+
+func TestUnknownSettings(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"prelud": "p.lua"}`:                           `unknown field "prelud"`,
+		`{"scripts": {"prelude": "p.lua"}}`:             `unknown field "scripts"`,
+		`{"Exclude": ["b"], "$schema": "s", "x": null}`: `unknown field "x"`,
+		`{"clients": [{"out": "a"}, {"file": "b"}]}`:    `unknown field "file" of client 2`,
+	} {
+		p, err := project.Read(folder(t, map[string]string{"a.lua": "return 1", project.SettingsFile: text}))
+		if err != nil {
+			t.Errorf("settings %s: %v", text, err)
+		} else if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], project.SettingsFile+": "+want) {
+			t.Errorf("settings %s: warnings = %q, want only %q", text, p.Warnings, want)
 		}
 	}
 }

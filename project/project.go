@@ -38,6 +38,8 @@ type Project struct {
 	Scripts   []File
 	Tests     []File
 	Included  []File // the files that others include, as they were read
+
+	Warnings []string // about unknown fields in the settings; each names the file
 }
 
 // File is one Lua file.

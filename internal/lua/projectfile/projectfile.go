@@ -8,6 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -27,7 +30,7 @@ type Client struct {
 	Out      string `json:"out"` // relative to the project's directory
 }
 
-// Decode sets the fields that text has. It checks the syntax, the names and the types, but not the values.
+// Decode sets the fields that text has. It checks the syntax and the types, but not the values. It ignores unknown fields: see Warnings.
 func (s *Settings) Decode(text []byte) error {
 	in := jsontext.NewDecoder(bytes.NewReader(text)) // unlike encoding/json, it refuses duplicate names and invalid UTF-8
 	value, err := in.ReadValue()
@@ -40,9 +43,7 @@ func (s *Settings) Decode(text []byte) error {
 	if _, err := in.ReadToken(); err != io.EOF {
 		return errors.New("want one JSON object, and nothing after it")
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(s); err != nil {
+	if err := json.Unmarshal(text, s); err != nil {
 		what := strings.TrimPrefix(err.Error(), "json: ")
 		if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
 			what = "unexpected " + wrong.Value + " in " + wrong.Field
@@ -54,6 +55,33 @@ func (s *Settings) Decode(text []byte) error {
 			what)
 	}
 	return nil
+}
+
+// Warnings describes each unknown field of text, except "$schema", which is for editors.
+func Warnings(text []byte) []string {
+	var fields map[string]json.RawMessage
+	var nested struct{ Clients []map[string]json.RawMessage }
+	_, _ = json.Unmarshal(text, &fields), json.Unmarshal(text, &nested) // Decode reports errors
+	delete(fields, "$schema")
+	warnings := unknownFields[Settings](fields, "")
+	for i, client := range nested.Clients {
+		warnings = append(warnings, unknownFields[Client](client, fmt.Sprintf(" of client %d", i+1))...)
+	}
+	return warnings
+}
+
+// unknownFields describes the fields that the struct T lacks. Like encoding/json, it ignores case.
+func unknownFields[T any](fields map[string]json.RawMessage, where string) (warnings []string) {
+	var known []string
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
+		known = append(known, f.Tag.Get("json"))
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
+			warnings = append(warnings, fmt.Sprintf("unknown field %q%s is ignored: the fields are %s", name, where, strings.Join(known, ", ")))
+		}
+	}
+	return warnings
 }
 
 // explainSyntax adds the line to the decoder's error at an offset, and names the habits of JavaScript that JSON does not allow.
