@@ -138,6 +138,8 @@ func TestReplay(t *testing.T) {
 	}{
 		{"error(args[1] .. table.concat(redis.call('HGETALL', keys[1])))", 1, ""},
 		{"redis.setresp(3) error(cjson.encode{redis.call('HGETALL', 'h'), redis.call('HMGET', 'h', 'no', 'f\\2551')})", 1, ""},
+		{"local t = redis.call('MGET', 1, 2, 3) t[2] = nil error(#t)", 1, ""},
+		{"redis.setresp(3) redis.call('SET', 1, 1) local t = redis.call('MGET', 1, 1, 0, 0) t[4] = 1 error(#t)", 1, ""},
 		{"error(redis.call('my.cmd') .. math.random() .. os.clock())", 1, ""},
 		{"redis.call('SET', 'k', 1) error(cjson.encode{redis.protect('k'), redis.acl_check_cmd('GET', 'k')})", 1, ""},
 		{"redis.pcall('NOPE') pcall(redis.call, 'GET') redis.call('INCR', 'h')", 1, ""},

@@ -35,11 +35,12 @@ const (
 
 // container is an array, map or set that still misses values.
 type container struct {
-	t    *lua.Table
-	kind uint8
-	left int // values to come; -1: until its End
-	n    int // values so far
-	key  lua.Value
+	t     *lua.Table
+	kind  uint8
+	holes bool // an array has got a nil
+	left  int  // values to come; -1: until its End
+	n     int  // values so far
+	key   lua.Value
 }
 
 const (
@@ -66,6 +67,10 @@ func (s *sink) put(v lua.Value) {
 		c.n++
 		switch state := s.vm.state; c.kind {
 		case inArray, inOrderedMap, inOrderedSet:
+			if v.IsNil() && !c.holes {
+				c.holes = true
+				state.TrimList(c.t, c.n-1)
+			}
 			c.t.SetInt(state, c.n, v)
 		case inMap:
 			if c.n%2 == 1 {
@@ -92,6 +97,9 @@ func (s *sink) close() lua.Value {
 	c := s.open[len(s.open)-1]
 	s.open[len(s.open)-1] = container{}
 	s.open = s.open[:len(s.open)-1]
+	if c.holes {
+		s.vm.tapeLength(c.t, c.n)
+	}
 	v := lua.TableValue(c.t)
 	switch c.kind {
 	case inMap:
@@ -120,7 +128,7 @@ func (s *sink) begin(kind uint8, values int) {
 	}
 	c := container{kind: kind, left: values}
 	if kind != inMap && kind != inSet {
-		c.t = s.vm.state.NewTable(min(n, 1<<20), 0)
+		c.t = s.vm.state.NewList(min(n, 1<<20))
 	} else {
 		c.t = s.vm.state.NewTable(0, 0) // it grows like Redis's table, so that pairs has the same order
 	}

@@ -24,6 +24,7 @@ type tape struct {
 	began    int64                      // unix ms
 	required []string                   // libraries
 	inserted map[*lua.Table][]lua.Value // keys of the RESP3 maps and sets of one reply; their order decides that of pairs
+	lengths  map[*lua.Table]int         // of its arrays with nulls; even those at the end decide what # finds
 	received []rawText                  // see input.Documents
 	outcome  string                     // the error of the run
 }
@@ -45,7 +46,7 @@ func (t *tape) add(in input) {
 	if t.fits(len(in.Call)) {
 		t.inputs = append(t.inputs, in)
 	}
-	t.inserted, t.received = nil, nil
+	t.inserted, t.lengths, t.received = nil, nil, nil
 }
 
 // next returns the input for a call, or stops the replay.
@@ -284,6 +285,16 @@ func (vm *interpreter) tapeKey(table *lua.Table, key lua.Value) {
 	}
 }
 
+// tapeLength notes that the sink has made an array of n values, some of them nil.
+func (vm *interpreter) tapeLength(table *lua.Table, n int) {
+	if t := vm.run.tape; vm.taping() && t.fits(0) {
+		if t.lengths == nil {
+			t.lengths = map[*lua.Table]int{}
+		}
+		t.lengths[table] = n
+	}
+}
+
 // saveError keeps only the message of a table, because a handler of xpcall may have made one with a cycle.
 func (t *tape) saveError(vm *interpreter, err lua.Value) savedValue {
 	if !err.IsTable() {
@@ -307,6 +318,10 @@ func (t *tape) save(v lua.Value) (s savedValue) {
 		s.Text = rawText(strconv.FormatFloat(v.Number(), 'g', -1, 64))
 	case !v.IsTable():
 		s.Text = rawText(strings.Clone(luaarg.PlainText(v)))
+	case t.lengths[v.Table()] > 0:
+		for i := 1; i <= t.lengths[v.Table()] && !t.full(); i++ {
+			s.Array = append(s.Array, t.save(v.Table().GetInt(i)))
+		}
 	case t.inserted[v.Table()] != nil:
 		for _, k := range t.inserted[v.Table()] {
 			s.Pairs = append(s.Pairs, t.save(k), t.save(v.Table().Get(k)))
@@ -344,7 +359,7 @@ func (s savedValue) restore(state *lua.State) lua.Value {
 			return state.NewInt64(n)
 		}
 	case "table":
-		t := state.NewTable(len(s.Array), 0)
+		t := state.NewTable(0, 0) // it grows as the reply did, so that it has the same length with holes
 		for i, e := range s.Array {
 			t.SetInt(state, i+1, e.restore(state))
 		}

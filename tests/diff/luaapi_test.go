@@ -1,6 +1,9 @@
 package diff
 
 import (
+	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,6 +26,27 @@ func TestLuaAPIArguments(t *testing.T) {
 			}
 			if got := c.Try("EVAL", script, "0"); got != want {
 				t.Errorf("%s: got %s, want %s", script, got, want)
+			}
+		}
+	}
+}
+
+func TestListsWithHoles(t *testing.T) {
+	source, err := os.ReadFile("../../scripting/testdata/holes.lua")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, addr := range map[string]string{"evald": proctest.Start(t, proctest.Build(t)), "Redis": redistest.Redis88.Start(t)} {
+		c := proctest.Dial(t, addr)
+		c.Do("FUNCTION", "LOAD", "#!lua name=holes\n"+string(source)+"redis.register_function('holes', holes)")
+		for n := 1; n <= 300; n += 1 + n/34*30 {
+			for hole := 1; hole <= n; hole += 1 + n/34*6 {
+				for _, call := range [][]string{{"FCALL", "holes"}, {"EVAL", string(source) + "return holes(KEYS, ARGV)"}} {
+					args := slices.Concat(call[1:], []string{strconv.Itoa(n)}, slices.Repeat([]string{strconv.Itoa(hole)}, 2*n))
+					if got := c.Try(call[0], args...); got != "same" {
+						t.Fatalf("%s on %s: %s", call[0], name, got)
+					}
+				}
 			}
 		}
 	}
