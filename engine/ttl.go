@@ -168,6 +168,23 @@ func (db *DB) AvgTTL() int64 {
 	return int64(mean)
 }
 
+// StaleShare estimates the fraction of the keys with a TTL that have expired, but are not removed yet.
+func (ks *Keyspace) StaleShare() float64 {
+	stale, total := 0, 0
+	for _, db := range ks.dbs {
+		size := db.ttl.items.Len()
+		parts := min(ttlSamples, size)
+		for part := range parts {
+			from, to := part*size/parts, (part+1)*size/parts
+			if it := db.ttl.items.At((from + to) / 2); it.when < ks.now && !db.idle(it.t.entry()) {
+				stale += to - from
+			}
+		}
+		total += size
+	}
+	return float64(stale) / float64(max(total, 1))
+}
+
 // fieldTimer is a field of a hash with an expiry. It keeps its index in its block.
 type fieldTimer struct{ e dict.Entry }
 

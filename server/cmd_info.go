@@ -74,6 +74,7 @@ func (s *Server) infoCluster(b *strings.Builder) {
 
 // infoText returns the sections that are wanted. extra says that a section is shown only on request.
 func (s *Server) infoText(wanted func(name string, extra bool) bool) string {
+	s.countHTTP()
 	var b strings.Builder
 	for _, sec := range infoSections {
 		if !wanted(sec.name, sec.extra) {
@@ -108,11 +109,15 @@ func percent(p float64) string { return fmt.Sprintf("%.2f%%", p) }
 func (s *Server) infoServer(b *strings.Builder) {
 	uptime := (s.clock.Uptime - s.started) / 1000
 	exe, _ := os.Executable()
+	supervisor := "no"
+	if (s.config.Supervised == "systemd" || s.config.Supervised == "auto") && os.Getenv("NOTIFY_SOCKET") != "" {
+		supervisor = "systemd"
+	}
 	info.Fields(b,
 		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
-		"multiplexing_api", s.sockets.Kernel.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,
+		"multiplexing_api", s.sockets.Kernel.Name(), "process_id", os.Getpid(), "process_supervised", supervisor, "run_id", s.runID,
 		"tcp_port", s.config.AnyPort(), "server_time_usec", s.ks.NowMicros(), "uptime_in_seconds", uptime,
 		"uptime_in_days", uptime/86400, "hz", s.config.Hz, "configured_hz", s.config.Hz,
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
@@ -133,14 +138,17 @@ func (s *Server) infoClients(b *strings.Builder) {
 			blocked++
 		}
 	}
-	watching := 0
+	watching, links := 0, 0
 	for _, c := range s.clients.all {
+		if c.flags&link != 0 {
+			links++
+		}
 		if len(c.Watched) > 0 {
 			watching++
 		}
 	}
 	info.Fields(b,
-		"connected_clients", len(s.connections.listed()), "cluster_connections", 0, "maxclients", s.config.MaxClients,
+		"connected_clients", len(s.connections.listed()), "cluster_connections", links, "maxclients", s.config.MaxClients,
 		"client_recent_max_input_buffer", maxIn, "client_recent_max_output_buffer", maxOut,
 		"blocked_clients", blocked, "tracking_clients", s.tracked.count, "pubsub_clients", pubsub,
 		"watching_clients", watching, "clients_in_timeout_table", len(s.waits.timers),
@@ -149,11 +157,24 @@ func (s *Server) infoClients(b *strings.Builder) {
 	)
 }
 
+// memoryByKind divides the memory of all connections.
+func (l *clients) memoryByKind() (normal, replicas, links int64) {
+	for _, c := range l.all {
+		if c.isReplica() {
+			replicas += int64(c.counted)
+		} else if c.flags&link != 0 {
+			links += int64(c.counted)
+		}
+	}
+	return l.memory - replicas - links, replicas, links
+}
+
 func (s *Server) infoMemory(b *strings.Builder) {
 	h := gctuner.ReadHeap()
 	s.memory.measure()
 	used, rss, peak := s.memory.used(), stats.ResidentSize(), s.stats.PeakMemory
-	data, normal := s.ks.UsedMemory(), s.clients.memory
+	data, backlog := s.ks.UsedMemory(), s.repl.BacklogBytes()
+	normal, replicas, links := s.clients.memoryByKind()
 	overhead, system := used-data, stats.SystemMemory()
 	policy := s.config.MaxMemoryPolicy
 	ratio := float64(rss) / float64(max(used, 1))
@@ -194,8 +215,8 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"allocator_rss_bytes", h.Resident-h.InUse, "rss_overhead_ratio", float64(rss)/float64(max(h.Resident, 1)),
 		"rss_overhead_bytes", rss-h.Resident, "mem_fragmentation_ratio", ratio,
 		"mem_fragmentation_bytes", rss-used, "mem_not_counted_for_evict", 0,
-		"mem_replication_backlog", 0, "mem_total_replication_buffers", 0, "mem_clients_slaves", 0,
-		"mem_clients_normal", normal, "mem_cluster_links", 0, "mem_aof_buffer", 0, "mem_allocator", "go",
+		"mem_replication_backlog", backlog, "mem_total_replication_buffers", backlog, "mem_clients_slaves", replicas,
+		"mem_clients_normal", normal, "mem_cluster_links", links, "mem_aof_buffer", 0, "mem_allocator", "go",
 		"active_defrag_running", 0, "lazyfree_pending_objects", 0, "lazyfreed_objects", s.ks.Stats().LazyFreed,
 		"gc_cycles", h.Cycles,
 	)
@@ -230,7 +251,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		"rdb_bgsave_in_progress", saving, "rdb_last_save_time", s.saving.lastSave,
 		"rdb_last_bgsave_status", status, "rdb_last_bgsave_time_sec", last,
 		"rdb_current_bgsave_time_sec", current, "rdb_saves", s.saving.finished, "rdb_last_cow_size", 0,
-		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.progress.keys, "aof_enabled", appendOnly,
+		"rdb_last_load_keys_expired", s.progress.expired, "rdb_last_load_keys_loaded", s.progress.keys, "aof_enabled", appendOnly,
 		"aof_rewrite_in_progress", 0, "aof_rewrite_scheduled", 0, "aof_last_rewrite_time_sec", -1,
 		"aof_current_rewrite_time_sec", -1, "aof_last_bgrewrite_status", "ok", "aof_last_write_status", written,
 		"aof_last_cow_size", 0, "aof_rewrites", 0, "aof_rewrites_consecutive_failures", 0,
@@ -279,19 +300,20 @@ func (s *Server) infoStats(b *strings.Builder) {
 	for _, ids := range s.tracked.keys {
 		items += len(ids)
 	}
-	s.countHTTP()
+	s.memory.timeExcess(s.clock.Uptime)
 	info.Fields(b,
 		"total_connections_received", st.Connections, "total_commands_processed", stats.TotalCommands(s.table),
 		"instantaneous_ops_per_sec", int(st.CommandsRate.Mean()+0.5), "total_net_input_bytes", st.BytesIn,
 		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", repl.BytesIn,
 		"total_net_repl_output_bytes", repl.BytesOut, "instantaneous_input_kbps", st.InRate.Mean()/1024,
-		"instantaneous_output_kbps", st.OutRate.Mean()/1024, "instantaneous_input_repl_kbps", 0.0,
-		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", repl.FullSyncs,
+		"instantaneous_output_kbps", st.OutRate.Mean()/1024, "instantaneous_input_repl_kbps", st.ReplInRate.Mean()/1024,
+		"instantaneous_output_repl_kbps", st.ReplOutRate.Mean()/1024,
+		"rejected_connections", st.RejectedConnections, "sync_full", repl.FullSyncs,
 		"sync_partial_ok", repl.PartialSyncs, "sync_partial_err", repl.RefusedSyncs, "expired_keys", ks.Expired,
-		"expired_subkeys", ks.ExpiredFields, "expired_stale_perc", 0.0,
-		"expired_time_cap_reached_count", ks.ExpiredTimeCapCount, "expire_cycle_cpu_milliseconds", 0,
-		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", 0,
-		"current_eviction_exceeded_time", 0, "keyspace_hits", ks.Hits, "keyspace_misses", ks.Misses,
+		"expired_subkeys", ks.ExpiredFields, "expired_stale_perc", 100*s.ks.StaleShare(),
+		"expired_time_cap_reached_count", ks.ExpiredTimeCapCount, "expire_cycle_cpu_milliseconds", st.ExpireNanos/1e6,
+		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", st.AboveMaxMemory.Total,
+		"current_eviction_exceeded_time", st.AboveMaxMemory.Current, "keyspace_hits", ks.Hits, "keyspace_misses", ks.Misses,
 	)
 	reads, writes := s.threads.transfers()
 	info.Fields(b,
@@ -303,7 +325,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"total_active_defrag_time", 0, "current_active_defrag_time", 0,
 		"tracking_total_keys", len(s.tracked.keys), "tracking_total_items", items,
 		"tracking_total_prefixes", prefixes, "unexpected_error_replies", 0, "total_error_replies", st.Errors,
-		"dump_payload_sanitizations", 0, "total_reads_processed", 0, "total_writes_processed", 0,
+		"dump_payload_sanitizations", 0, "total_reads_processed", st.Reads+reads, "total_writes_processed", st.Writes+writes,
 		"io_threaded_reads_processed", reads, "io_threaded_writes_processed", writes,
 		"client_query_buffer_limit_disconnections", st.QueryBufferDisconnects,
 		"client_output_buffer_limit_disconnections", st.OutputBufferDisconnects, "reply_buffer_shrinks", 0,
@@ -326,7 +348,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 func (s *Server) infoCPU(b *strings.Builder) {
 	sys, user := stats.CPUTime()
 	fmt.Fprintf(b, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", sys, user)
-	fmt.Fprintf(b, "used_cpu_sys_children:%.6f\r\nused_cpu_user_children:%.6f\r\n", 0.0, 0.0)
+	info.Fields(b, "used_cpu_sys_children", "0.000000", "used_cpu_user_children", "0.000000")
 }
 
 func (s *Server) infoCommandStats(b *strings.Builder) {

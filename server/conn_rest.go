@@ -76,6 +76,9 @@ func (s *Server) countHTTP() {
 		in, out := g.TakeTraffic()
 		s.stats.BytesIn += in
 		s.stats.BytesOut += out
+		reads, writes := g.TakeTransfers()
+		s.stats.Reads += reads
+		s.stats.Writes += writes
 	}
 }
 

@@ -62,7 +62,9 @@ func (t *ioThreads) offloadsCommit() bool {
 
 // all describes the loop, and then the I/O threads.
 func (t *ioThreads) all() []transport.ThreadStats {
-	list := append([]transport.ThreadStats{{Clients: len(t.clients.all), BusyNanos: int64(t.stats.Turns.Nanos)}}, t.sockets.ThreadStats()...)
+	loop := transport.ThreadStats{Clients: len(t.clients.all), Reads: t.stats.Reads, Writes: t.stats.Writes,
+		BusyNanos: int64(t.stats.Turns.Nanos)}
+	list := append([]transport.ThreadStats{loop}, t.sockets.ThreadStats()...)
 	for _, other := range list[1:] {
 		list[0].Clients = max(0, list[0].Clients-other.Clients)
 	}

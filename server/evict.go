@@ -55,6 +55,11 @@ func (m *memoryUse) evict() bool {
 	return m.policy != engine.NoEviction && m.evictTo(limit)
 }
 
+// timeExcess measures for INFO how long the memory stays above maxmemory. now is the uptime in ms.
+func (m *memoryUse) timeExcess(now int64) {
+	m.stats.AboveMaxMemory.Sample(now, m.config.MaxMemory != 0 && m.used() > int64(m.config.MaxMemory))
+}
+
 // evictTo is one round of eviction. It returns false if the memory exceeds limit and the round could not lower it.
 func (m *memoryUse) evictTo(limit int64) bool {
 	start := m.env.Nanotime()

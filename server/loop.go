@@ -107,7 +107,11 @@ func (s *Server) expire() {
 		return
 	}
 	start := s.env.Nanotime()
-	for s.env.Nanotime()-start < expireBudget {
+	for {
+		if s.env.Nanotime()-start >= expireBudget {
+			s.ks.Stats().ExpiredTimeCapCount++
+			break
+		}
 		n, batch := 0, removalBatch(s.ks, expireBatch)
 		if !s.ownUnit(func() { n = s.ks.ExpireDue(batch) }) {
 			s.expireAgain = s.clock.Uptime + expireRest
@@ -117,7 +121,9 @@ func (s *Server) expire() {
 			break
 		}
 	}
-	s.latency.Record("expire-cycle", s.env.Nanotime()-start)
+	took := s.env.Nanotime() - start
+	s.stats.ExpireNanos += took
+	s.latency.Record("expire-cycle", took)
 }
 
 // sendReplies sends the output that waits for no commit, and closes the sockets of the connections that

@@ -42,7 +42,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: s.expire, deadline: s.expiryDeadline},
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
 		s.upkeep.wakePhase(),
-		{in: running, step: func() { s.memory.evict() }},
+		{in: running, step: func() { s.memory.evict(); s.memory.timeExcess(s.clock.Uptime) }},
 		{in: ordinary, step: s.keyScan.step, deadline: func() int64 { return dueIf(s.keyScan.current != nil) }},
 		{in: ordinary, step: s.converter.step, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converter.due()) }},
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
@@ -69,6 +69,9 @@ func (s *Server) declareChores() []func() {
 			s.stats.CommandsRate.Sample(s.clock.Uptime, stats.TotalCommands(s.table))
 			s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
 			s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
+			repl := s.repl.Stats()
+			s.stats.ReplInRate.Sample(s.clock.Uptime, repl.BytesIn)
+			s.stats.ReplOutRate.Sample(s.clock.Uptime, repl.BytesOut)
 		},
 		s.threads.sample,
 		s.memory.watch,

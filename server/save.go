@@ -237,7 +237,7 @@ func (s *Server) loadRDB() error {
 	}
 	defer f.Close()
 	s.env.Loading, s.progress.start = true, s.clock.Micros
-	err = rdbfile.Load(f, s.ks, func(libraries []string) error {
+	s.progress.expired, err = rdbfile.Load(f, s.ks, func(libraries []string) error {
 		s.ks.Begin(false)
 		defer s.ks.End()
 		return s.scripts.LoadLibraries(libraries)

@@ -451,6 +451,7 @@ type loadProgress struct {
 	done, total int   // rows
 	start       int64 // unix us
 	keys        int   // at its end
+	expired     int   // keys of an RDB file that were left out
 }
 
 func (p *loadProgress) countKeys(ks *engine.Keyspace) {

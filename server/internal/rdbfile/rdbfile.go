@@ -49,38 +49,41 @@ const pollEvery = 1024
 
 // Load reads a file into ks, an empty keyspace without a store. It calls poll
 // between units so that the caller can answer clients. After an error ks is incomplete and must not be served.
-func Load(r io.Reader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) error {
+// It returns how many keys it has left out because they had expired.
+func Load(r io.Reader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) (expired int, _ error) {
 	var libraries []string
 	file := rdb.NewFileReader(r)
 	for n := 1; ; n++ {
 		e, err := file.Next()
 		if len(libraries) > 0 && (err == io.EOF || err == nil && !e.Function) { // keys may need their RDB callbacks
 			if err := addLibraries(libraries); err != nil {
-				return err
+				return expired, err
 			}
 			libraries = nil
 		}
 		switch {
 		case err == io.EOF:
-			return nil
+			return expired, nil
 		case err != nil:
-			return err
+			return expired, err
 		case e.Function:
 			sources, err := rdb.DecodeFunctions(e.Payload)
 			if err != nil {
-				return err
+				return expired, err
 			}
 			for _, source := range sources {
 				libraries = append(libraries, string(source))
 			}
 		case e.ExpireAt == 0 || e.ExpireAt >= ks.Now():
 			if err := restore(ks, e); err != nil {
-				return fmt.Errorf("key %.80q: %w", e.Key, err)
+				return expired, fmt.Errorf("key %.80q: %w", e.Key, err)
 			}
+		default:
+			expired++
 		}
 		if n%pollEvery == 0 {
 			if err := poll(); err != nil {
-				return err
+				return expired, err
 			}
 		}
 	}

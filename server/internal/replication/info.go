@@ -86,6 +86,12 @@ func (r *Replicator) Stats() Stats {
 	return Stats{uint64(r.up.stats.Received.Load()), d.sentBytes, d.fullSyncs, d.partialSyncs, d.refusedSyncs}
 }
 
+// BacklogBytes returns the size of the stream that is kept for Redis replicas. They all share it.
+func (r *Replicator) BacklogBytes() int64 {
+	log := r.down.stream("")
+	return log.End - log.Start
+}
+
 // Info writes INFO replication. runID is the replication ID of a server that has no stream.
 func (r *Replicator) Info(b *strings.Builder, runID string) {
 	d, log := &r.down, r.down.stream(runID)

@@ -7,10 +7,15 @@ import (
 	"sync/atomic"
 )
 
-type traffic struct{ in, out atomic.Uint64 }
+type traffic struct{ in, out, reads, writes atomic.Uint64 }
 
 // TakeTraffic returns the bytes that were received and sent since its last call.
 func (g *Gateway) TakeTraffic() (in, out uint64) { return g.traffic.in.Swap(0), g.traffic.out.Swap(0) }
+
+// TakeTransfers returns the number of reads and writes since its last call.
+func (g *Gateway) TakeTransfers() (reads, writes uint64) {
+	return g.traffic.reads.Swap(0), g.traffic.writes.Swap(0)
+}
 
 type countingListener struct {
 	net.Listener
@@ -34,11 +39,13 @@ type countingConn struct {
 func (c *countingConn) Read(p []byte) (int, error) {
 	n, err := c.TCPConn.Read(p)
 	c.traffic.in.Add(uint64(n))
+	c.traffic.reads.Add(uint64(min(n, 1)))
 	return n, err
 }
 
 func (c *countingConn) Write(p []byte) (int, error) {
 	n, err := c.TCPConn.Write(p)
 	c.traffic.out.Add(uint64(n))
+	c.traffic.writes.Add(uint64(min(n, 1)))
 	return n, err
 }

@@ -13,6 +13,10 @@ import (
 type Counters struct {
 	Connections, RejectedConnections uint64
 	BytesIn, BytesOut                uint64
+	Reads, Writes                    uint64 // transfers of at least one byte, except those of I/O threads
+	ExpireNanos                      int64  // spent in active expiry
+	AboveMaxMemory                   Stopwatch
+	ReplInRate, ReplOutRate          Rate
 	Errors, ProtocolErrors           uint64
 	FailedHandshakes                 uint64
 	QueryBufferDisconnects           uint64
@@ -24,6 +28,42 @@ type Counters struct {
 	CommandsRate, InRate, OutRate    Rate
 	ACLDenied                        [acl.Reasons]uint64 // refusals by reason
 	Turns                            command.Usage       // of the loop
+}
+
+// CountRead counts a read that returned n bytes, or failed with a negative n.
+func (st *Counters) CountRead(n int) {
+	if n > 0 {
+		st.Reads++
+		st.BytesIn += uint64(n)
+	}
+}
+
+// CountWrite is CountRead for a write.
+func (st *Counters) CountWrite(n int) {
+	if n > 0 {
+		st.Writes++
+		st.BytesOut += uint64(n)
+	}
+}
+
+// Stopwatch measures how long a condition holds, in ms.
+type Stopwatch struct {
+	Current, Total int64 // Total includes Current
+
+	running bool
+	at      int64
+}
+
+// Sample notes whether the condition holds at uptime now.
+func (w *Stopwatch) Sample(now int64, holds bool) {
+	if w.running {
+		w.Current += now - w.at
+		w.Total += now - w.at
+	}
+	if !holds {
+		w.Current = 0
+	}
+	w.running, w.at = holds, now
 }
 
 // Rate is a moving average of a counter over 16 samples, per second.

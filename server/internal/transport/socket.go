@@ -67,12 +67,14 @@ func (s *Socket) Read(buf []byte) (n int, err error) {
 	switch {
 	case s.Offloaded():
 		n, err = s.offload.read(buf)
+		s.set.Stats.BytesIn += uint64(max(n, 0)) // the read counts for its thread
+		return n, err
 	case s.secure != nil:
 		n, err = s.readSecure(buf)
 	default:
 		n, err = s.set.Kernel.Read(s.fd, buf)
 	}
-	s.set.Stats.BytesIn += uint64(max(n, 0))
+	s.set.Stats.CountRead(n)
 	return n, err
 }
 
@@ -96,7 +98,7 @@ func (s *Socket) EndRead(t *poll.Transfer, buf []byte) (n int, err error) {
 		s.secure.received(t)
 		n, err = s.decrypt(buf)
 	}
-	s.set.Stats.BytesIn += uint64(max(n, 0))
+	s.set.Stats.CountRead(n)
 	return n, err
 }
 
@@ -116,12 +118,15 @@ func (s *Socket) LimitUnsent() {
 func (s *Socket) Send(b []byte) (taken int, err error) {
 	if s.Offloaded() {
 		taken = s.offload.send(b)
-	} else if s.secure != nil {
+		s.set.Stats.BytesOut += uint64(taken) // the write counts for its thread
+		return taken, nil
+	}
+	if s.secure != nil {
 		taken, err = s.sendSecure(b)
 	} else if taken, err = s.set.Kernel.Write(s.fd, b); WouldBlock(err) {
 		taken, err = 0, nil
 	}
-	s.set.Stats.BytesOut += uint64(max(taken, 0))
+	s.set.Stats.CountWrite(taken)
 	return taken, err
 }
 
@@ -161,7 +166,7 @@ func (k *Sockets) SendQueued() (taken []int) {
 		} else {
 			taken[i] = max(t.N, 0)
 		}
-		k.Stats.BytesOut += uint64(taken[i])
+		k.Stats.CountWrite(taken[i])
 	}
 	clear(k.queued)
 	clear(k.transfers)

@@ -113,7 +113,7 @@ func (s *Stream) readLoop() {
 // Take counts the input of Arrived as received.
 func (s *Stream) Take(data []byte) {
 	s.received += uint64(len(data))
-	s.stats.BytesIn += uint64(len(data))
+	s.stats.CountRead(len(data))
 }
 
 // Continue says that the loop no longer needs the input of Arrived.
@@ -146,7 +146,7 @@ func (s *Stream) write(b []byte, limit int) (taken int) {
 	}
 	s.mu.Unlock()
 	s.cond.Signal()
-	s.stats.BytesOut += uint64(taken)
+	s.stats.CountWrite(taken)
 	return taken
 }
 
