@@ -176,7 +176,7 @@ func (p *slicePool[T]) end(kept bool) {
 
 // hasTable reports whether the run can take another table of these sizes.
 func (r *reuse) hasTable(narr, nhash int) bool {
-	return r.on && r.tables.taken < maxPooled && uint(narr)|uint(nhash) < 1<<(sliceClasses-1)
+	return r.on && r.tables.taken < maxPooled && max(uint(narr), uint(nhash)) <= 1<<(sliceClasses-1)
 }
 
 // reusedTable is newTable if hasTable is true. The charge comes last, because it may end the reuse.
