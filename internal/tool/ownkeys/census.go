@@ -47,6 +47,19 @@ func (t *Tracker) takeCensus(s session) census {
 	return c
 }
 
+// provenIdle is the idle time in seconds from which quietSince can tell a silent client from an active one, despite rounding.
+const provenIdle = 3
+
+// untilIdle returns how long the clients must stay silent for that. A test's fixture, for example, has just sent FLUSHALL.
+func (c census) untilIdle() (wait time.Duration) {
+	for _, fields := range c.clients {
+		if idle, _ := strconv.Atoi(fields["idle"]); fields["tot-cmds"] == "" {
+			wait = max(wait, time.Duration(provenIdle-idle)*time.Second)
+		}
+	}
+	return wait
+}
+
 // quietSince reports whether no other client has connected, disconnected or run a command since an earlier census.
 func (c census) quietSince(old census) bool {
 	if c.at.IsZero() || old.at.IsZero() || c.runID != old.runID || c.accepted != old.accepted || len(c.clients) != len(old.clients) {

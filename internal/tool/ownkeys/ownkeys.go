@@ -79,6 +79,13 @@ func Start(ctx context.Context, o Options) (*Tracker, error) {
 			}
 		}
 		t.before = t.takeCensus(s)
+		if wait := t.before.untilIdle(); wait > 0 && t.monitor == nil {
+			select {
+			case <-time.After(wait):
+			case <-ctx.Done():
+			}
+			t.before = t.takeCensus(s)
+		}
 		found, err := s.scan(o.DB)
 		for _, keys := range found {
 			for _, key := range keys {
