@@ -101,6 +101,16 @@ func (ks *Keyspace) UseOutsideState() {
 	}
 }
 
+// SuspendedUsesOutsideState reports whether a suspended unit has called UseOutsideState, and so may have left that state half changed.
+func (ks *Keyspace) SuspendedUsesOutsideState() bool {
+	for _, a := range ks.suspended {
+		if a.unit.outside {
+			return true
+		}
+	}
+	return false
+}
+
 func (ks *Keyspace) changedOutsideState(o Outcome) {
 	g := &ks.gate
 	if g.outside = max(g.outside, o.Saw); o.Touched && !g.off {

@@ -81,7 +81,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	u.function, u.nonPreemptible, u.explain, u.callback, u.owned = true, true, e.DryRun, cb, cb.lib
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
-	cs.enterLibrary(cs.libs, cb.lib)
+	cs.enterLibrary(cb.lib)
 	cs.hook(cb.lib.proto)
 	cs.state.Hold()
 	cs.event, cs.returned = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}, nil

@@ -236,7 +236,7 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	if err := cmp.Or(r.libs.mayUse(u, cmd.lib), r.checkNested(c, cmd)); err != nil {
 		return err
 	}
-	r.useLibrary(r.libs, cmd.lib)
+	r.useLibrary(cmd.lib)
 	keys, args := cmd.splitArgs(c.Args, refs)
 	frames := u.frames // a calling module's keys and reply rules do not apply here
 	u.frames = module.Frames{Named: frames.Named}

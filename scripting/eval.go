@@ -145,7 +145,7 @@ func (vm *interpreter) admit(c *command.Ctx, flags scriptFlags, readOnly bool) e
 
 // runCallback runs a function of a library and writes its reply. begin has been called.
 func (r *Runtime) runCallback(f *function, keys, args [][]byte) error {
-	r.enterLibrary(r.libs, f.lib)
+	r.enterLibrary(f.lib)
 	a := r.newArgs(keys, args)
 	return r.finish(r.state.CallFunction(f.callback, r.onResult, a.keys, a.argv))
 }

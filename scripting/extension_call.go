@@ -71,7 +71,7 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	ms.runAs(owner, &cmd.function)
 	// The loop cannot nest while it serves blocked clients or replays.
 	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
-	ms.enterLibrary(ms.libs, cmd.lib)
+	ms.enterLibrary(cmd.lib)
 	f := u.frames.Push()
 	ms.state.Hold()
 	err = ms.bind(f, c, cmd)
@@ -157,7 +157,7 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 			return err
 		}
 	}
-	ms.useLibrary(ms.libs, cmd.lib)
+	ms.useLibrary(cmd.lib)
 	f := u.frames.Push()
 	if err := ms.bind(f, c, cmd); err != nil {
 		u.popFrame()

@@ -39,7 +39,7 @@ func (h apiHost) Loading() module.Library {
 
 func (h apiHost) Use(lib module.Library) {
 	if h.run.active {
-		h.useLibrary(h.libs, lib.(*library))
+		h.useLibrary(lib.(*library))
 	}
 }
 

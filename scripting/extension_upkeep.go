@@ -33,7 +33,7 @@ func (r *Runtime) beginUpkeep(callback string, lib *library, db *engine.DB, key 
 	r.opt.Env.Mark = 0
 	r.begin(c, lib.name, limits, false, nil, nil)
 	r.run.function, r.run.nonPreemptible = true, true
-	r.useLibrary(r.libs, lib)
+	r.useLibrary(lib)
 }
 
 // upkeepClient is the client of such a run. No user has asked for that, so it may run no command and open no other key.

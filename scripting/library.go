@@ -18,6 +18,7 @@ import (
 // library is a loaded FUNCTION library.
 type library struct {
 	luaState
+	exposure
 	origins   *luasource.Map // nil until it is needed
 	name      string
 	source    string
@@ -225,14 +226,6 @@ func (ld *loader) adopt(libs *libraries, lib *library) {
 	for _, cb := range lib.callbacks {
 		roots = append(roots, cb.callback)
 	}
-	if len(lib.ownerFunctions()) > 0 {
-		ld.freeze(libs, lib, roots, libs.required(lib))
-	} else if len(lib.callbacks) > 0 {
-		ld.freeze(libs, lib, roots, lib.needs)
-	}
-	if lib.exports.IsTable() {
-		ld.state.Protect(lib.exports.Table())
-	}
 	ld.findState(libs, lib, roots)
 }
 
@@ -242,11 +235,17 @@ func (ld *loader) freeze(libs *libraries, lib *library, roots []lua.Value, requi
 	for _, bundled := range ld.bundled.libraries { // first: a required library may refer to them
 		ld.state.Freeze(bundled.exports)
 	}
+	var others []lua.Value
 	for _, name := range required {
-		if other := libs.byName[name]; other != nil && ld.state.Adopt(ld.loadEnv, other.exports) {
+		other := libs.byName[name]
+		if other == nil {
+			continue
+		}
+		if ld.state.Changeable(other.exports) {
 			lib.stateIn = name
 			return
 		}
+		others = append(others, other.exports)
 	}
-	ld.state.Freeze(roots...)
+	ld.state.FreezeExcept(others, roots...)
 }

@@ -74,6 +74,7 @@ type run struct {
 	owned      *library   // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil
 	raised     *lua.Table // the newest result of errorTable
 
+	used   stateUse
 	frames module.Frames // of the modules' commands that are running
 }
 
@@ -267,7 +268,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.errors.add(err)
 		u.returned = ""
 	}
-	u.tape, u.owned, u.raised = nil, nil, nil
+	u.tape, u.owned, u.raised, u.used = nil, nil, nil, stateUse{}
 	if u.saved {
 		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)

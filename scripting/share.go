@@ -3,6 +3,7 @@ package scripting
 // Code that libraries share, an extension: redis.export and redis.require.
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -79,7 +80,10 @@ func (ld *loader) require(c *lua.Call) int {
 		ld.throw(c, err.Error())
 	}
 	if ld.run.active || ld.inCommand && lib == ld.libs.byName[name] { // top-level code can use its state too; bundled libraries have none
-		ld.useLibrary(ld.libs, lib)
+		ld.useLibrary(lib)
+	}
+	if l := ld.loading; l != nil && !slices.Contains(l.requires, lib) {
+		l.requires, l.loadedWith = append(l.requires, lib), cmp.Or(l.loadedWith, lib.storedCode())
 	}
 	return c.Return1(lib.exports)
 }

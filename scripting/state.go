@@ -5,73 +5,90 @@ package scripting
 // No rollback undoes that state, the reply gate does not see it, and any caller of the library's exports may store values in it. So a run
 // that can reach it:
 //
-//   - never starts while a unit is suspended, and is never restarted;
+//   - never sees or changes it in the middle of a suspended unit, and is not restarted after a change;
 //   - replies only once the writes of earlier such runs are durable;
-//   - has an owner's permissions only while no caller has stored code there.
+//   - has an owner's permissions only while no caller has stored code there (state_owner.go).
 //
 // findState decides at load time which libraries' runs these are. That must cover every reader. Writers do not depend on it, because the
 // VM's write barrier reports them (sharedWrite), and ends the reuse of their memory by itself.
 
 import (
-	"github.com/evald/evald/command"
+	"slices"
+
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/scripting/lua"
 )
 
 // luaState describes the state that a library's code can reach, including that of the libraries that it requires.
 type luaState struct {
-	keeps      bool           // some of it can change between two calls
-	changeable bool           // the library's own code or the exports that it uses can change it as it was loaded
-	guard      *lua.Guard     // tells whether it has changed; nil unless keeps is set
-	exported   *lua.CodeWatch // of what its exports reach; may be nil
+	keeps bool // some of it can change between two calls
+	// changeable is keeps without the variables that only other libraries' functions assign. It decides whether a library may run as its
+	// owner, so it must not depend on what these hold now: every node and every restart must come to the same result.
+	changeable bool
+	guard      *lua.Guard // tells whether it has changed; nil unless keeps is set
 }
 
-// findState gives the functions of a library the full globals, and sets its luaState. roots are all its entry points.
-func (ld *loader) findState(libs *libraries, lib *library, roots []lua.Value) {
+// findState gives the functions of a library the full globals, protects its tables, and sets its luaState. own are its entry points.
+func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
 	var inherited []*lua.Guard
+	roots := slices.Clone(own)
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {
 			roots, inherited = append(roots, other.exports), append(inherited, other.guard)
 		}
 	}
-	lib.changeable = ld.state.Adopt(ld.loadEnv, roots...)
-	lib.keeps = ld.state.ReachesVariable(roots...) || lib.changeable
+	ld.state.Adopt(ld.loadEnv, roots...)
+	variables := ld.state.MarkVariables(roots...)
+	if len(lib.ownerFunctions()) > 0 {
+		ld.freeze(libs, lib, own, libs.required(lib))
+	} else if len(lib.callbacks) > 0 {
+		ld.freeze(libs, lib, own, lib.needs)
+	}
+	if lib.exports.IsTable() {
+		ld.state.Protect(lib.exports.Table())
+	}
+	lib.changeable = ld.state.Changeable(roots...)
+	lib.keeps = variables || lib.changeable || lib.loadedWith != ""
 	if lib.keeps {
 		lib.guard = ld.state.Guard(nil, inherited, roots...)
 	}
 	if lib.keeps && lib.exports.IsTable() {
-		var required []*lua.CodeWatch
-		for _, name := range libs.required(lib) {
-			if other := libs.byName[name]; other != nil && other.exported != nil {
-				required = append(required, other.exported)
-			}
-		}
-		lib.exported = ld.state.WatchCode(lib.proto, lib.exports, required, roots...)
+		ld.watchExports(lib, roots)
 	}
 }
 
 // enterLibrary precedes the arguments of a run of a library's function, command or callback. It can raise engine.Conflict.
-func (vm *interpreter) enterLibrary(libs *libraries, lib *library) {
+func (vm *interpreter) enterLibrary(lib *library) {
 	if lib.keeps {
-		vm.useLibrary(libs, lib)
+		vm.run.used.entry = lib
+		vm.useState(lib)
 	} else {
 		vm.reuseMemory()
 	}
 }
 
-// useLibrary precedes every use of a library's code by the run. It can raise engine.Conflict, or stop the run.
-func (vm *interpreter) useLibrary(libs *libraries, lib *library) {
+// useLibrary precedes every other use of a library's code. It can raise engine.Conflict, or stop the run.
+func (vm *interpreter) useLibrary(lib *library) {
 	if !lib.keeps {
 		return
 	}
-	vm.runOnce()
-	vm.state.KeepAlive() // a string that the library keeps would otherwise pin a whole block of reusable text
-	if !lib.guard.Broken() {
-		return
+	if vm.run.active && lib.guard != nil { // bundled libraries have none, because they hold only constants
+		vm.run.used.add(lib)
 	}
-	vm.opt.KS.UseOutsideState()
-	if vm.run.owned != nil {
-		vm.state.InRun(func() { vm.refuseStoredCode(libs, lib) })
+	vm.useState(lib)
+}
+
+func (vm *interpreter) useState(lib *library) {
+	// A trigger that waited for every slow script would also hold up expiry and eviction. If it does write, sharedWrite makes it wait.
+	if vm.run.callback == nil || lib.changeable || vm.opt.KS.SuspendedUsesOutsideState() {
+		vm.runOnce()
+	}
+	vm.state.KeepAlive() // a string that the library keeps would otherwise pin a whole block of reusable text
+	if lib.guard.Broken() {
+		vm.opt.KS.UseOutsideState()
+	}
+	if vm.run.owned != nil && lib.guard != nil {
+		vm.state.InRun(func() { vm.refuseStoredCode(lib) })
 	}
 }
 
@@ -80,6 +97,9 @@ func (vm *interpreter) sharedWrite() {
 	if vm.run.active {
 		vm.runOnce()
 		vm.opt.KS.UseOutsideState()
+		vm.run.used.write()
+	} else if vm.loading != nil {
+		expose(vm.loading.requires...)
 	}
 }
 
@@ -91,15 +111,4 @@ func (vm *interpreter) runOnce() {
 	}
 	vm.run.once = true
 	vm.opt.KS.RunOnce()
-}
-
-// refuseStoredCode stops a run that has an owner's permissions if another user may have left code for it.
-func (vm *interpreter) refuseStoredCode(libs *libraries, lib *library) {
-	for _, name := range append(libs.required(lib), lib.name) {
-		if other := libs.byName[name]; other != nil && other.exported.Found() {
-			vm.run.undo = true
-			vm.state.Stop(command.Error("ERR a function has been stored in the Lua state of library '" + name +
-				"', so code that runs as an owner cannot use it: remove the function, or load that library again"))
-		}
-	}
 }

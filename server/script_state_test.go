@@ -21,7 +21,8 @@ redis.register_function('take', function() store.put('colour', redis.call('INCR'
 const lateStoreOwner = `#!lua name=owned
 local store = redis.require('store')
 redis.register_function{function_name = 'label', flags = {'run-as-owner'}, callback = function() return 'is ' .. store.get('colour') end}
-redis.register_trigger{name = 'paint', prefix = 'car:', callback = function() redis.call('SET', 'painted', 'is ' .. store.get('colour')) end}`
+redis.register_trigger{name = 'paint', prefix = 'car:',
+  callback = function() redis.call('SET', 'painted', 'is ' .. store.get('colour')) end}`
 
 func (w *wire) loadLateStore() {
 	w.t.Helper()
@@ -136,7 +137,69 @@ func TestOwnerMayUseFunctionsThatALibraryHasStoredItself(t *testing.T) {
 	w.load("#!lua name=owned\nlocal get = redis.require('middle').get " +
 		"redis.register_function{function_name = 'show', flags = {'run-as-owner'}, callback = function() return get().format('a') end}")
 	w.expect("FCALL set 0 is:", "1")
+	w.expect(`EVAL "redis.require('config').get().data = 1 return 1" 0`, "1")
 	w.expect("FCALL show 0", `"is:A"`)
 	w.expect(`EVAL "local c = redis.require('config') c.get().format = c.reader('secret') return 1" 0`, "1")
 	w.starts("FCALL show 0", "-ERR a function has been stored")
+}
+
+func TestLibraryMayStoreAnyFunctionUntilOthersWrite(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	w.loadLateStore()
+	w.load(helperLibrary)
+	w.load(strings.Replace(lateStore, "'none'", "'none', string.upper, cjson, redis.call, redis.require('helper')", 1))
+	w.expect("FCALL reset 0", "1")
+	w.expect(`EVAL "return redis.require('store').get('colour')" 0`, `"none"`)
+	w.expect("FCALL label 0", `"is none"`)
+}
+
+func TestEveryWayToStoreCodeIsNoticed(t *testing.T) {
+	const plant = "redis.require('store').put('hook', function() end) "
+	for name, c := range map[string]struct{ code, call string }{
+		"top level":                      {plant + "redis.export{}", "PING"},
+		"function":                       {"local s = redis.require('store') redis.register_function('f', function() s.put('hook', pcall) end)", "FCALL f 0"},
+		"late require":                   {"redis.register_function('f', function() " + plant + "end)", "FCALL f 0"},
+		"command that the library calls": {"redis.register_command{name = 'x.f', callback = function() " + plant + "end}", "FCALL outer 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWire(t, startServer(t, nil).Dial())
+			w.loadLateStore()
+			w.load(lateStore + " redis.register_function('outer', function() cache.n = 1 redis.call('x.f') end)")
+			w.expect("FCALL reset 0", "1")
+			w.load("#!lua name=other\n" + c.code)
+			w.do(c.call)
+			w.starts("FCALL label 0", "-ERR a function has been stored")
+
+			w.load(lateStoreOwner) // its top level could keep the function
+			w.expect("FCALL reset 0", "1")
+			w.starts("FCALL label 0", "-ERR a function has been stored")
+
+			w.expect("FUNCTION DELETE other", "OK")
+			w.load(lateStore)
+			w.expect("FCALL reset 0", "1")
+			w.expect("FCALL label 0", `"is none"`)
+		})
+	}
+}
+
+// Each node has its own Lua state, so one of them would quarantine what the leader has accepted.
+func TestLoadDoesNotDependOnLuaState(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	w.loadLateStore()
+	w.load("#!lua name=middle\nredis.export{get = redis.require('store').get}")
+	for _, source := range []string{lateStoreOwner + " ", strings.Replace(lateStoreOwner, "'store'", "'middle'", 1)} {
+		w.load(source)
+		w.expect("FCALL put 0 colour blue", "1")
+		w.expect("FCALL label 0", `"is blue"`)
+	}
+}
+
+func TestTriggerReadsLuaStateDuringAnUnrelatedScript(t *testing.T) {
+	s := startServer(t, nil)
+	w := newWire(t, s.Dial())
+	w.loadLateStore()
+	slow := startSlow(t, s, "", "return 1")
+	w.expect("SET car:1 new", "OK")
+	w.expect("GET painted", `"is none"`)
+	slow.end()
 }

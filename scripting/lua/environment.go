@@ -31,7 +31,7 @@ func (c *Call) RunIn(env *Table, p *Proto) {
 //
 // keeps reports whether a call of the roots can now keep a value for a later call. That is so if the roots reach
 // anything changeable, such as a table, a coroutine, or a variable that a function assigns to. Changes by
-// setfenv do not count, see keepEnvironment. Other functions may change what the roots reach: see ReachesVariable.
+// setfenv do not count, see keepEnvironment. Other functions may change what the roots reach: see MarkVariables.
 func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagFunction {
@@ -58,19 +58,22 @@ func changeable(p unsafe.Pointer) bool {
 }
 
 // Freeze makes every table read-only that can be reached from the roots, also through upvalues. It is called like Adopt.
-func (s *State) Freeze(roots ...Value) {
-	s.reachable(roots, func(p unsafe.Pointer) {
-		if (*header)(p).kind == tagTable {
-			(*Table)(p).stamp |= frozen
-		}
-	})
-}
+func (s *State) Freeze(roots ...Value) { s.FreezeExcept(nil, roots...) }
 
 // reachable visits each object, and then what it refers to. It leaves out strings, the globals and the iterators of
 // Lua's library, whose upvalues are constants.
 func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
-	c := counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}}
+	s.newWalk().visit(roots, visit)
+}
+
+func (s *State) newWalk() *counter {
+	c := &counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}}
 	c.seen[s.Global("pairs").p], c.seen[s.Global("ipairs").p] = true, true
+	return c
+}
+
+// visit is reachable without the objects that c has seen before.
+func (c *counter) visit(roots []Value, visit func(p unsafe.Pointer)) {
 	for _, v := range roots {
 		c.object(v.p)
 	}

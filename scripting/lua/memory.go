@@ -16,8 +16,9 @@ type counter struct {
 	// seen holds the objects that Adopt has visited. It is nil while bytes are counted. Adopt cannot use
 	// marks, because it also visits read-only tables. Counts leave these out, so that their marks may be 255
 	// counts old and look new.
-	seen    map[unsafe.Pointer]bool
-	reached func(p unsafe.Pointer) // replaces enqueue during references
+	seen           map[unsafe.Pointer]bool
+	reached        func(p unsafe.Pointer) // replaces enqueue during references
+	skipsVariables bool                   // see Changeable
 }
 
 // A count runs when memory is short, so its list must stay small: beyond longList, objects are walked at once.
@@ -118,7 +119,7 @@ func (c *counter) walk(p unsafe.Pointer) {
 		c.table(f.env)
 		for i := range int(f.nup) {
 			// Shared upvalues count once per closure: to notice them would take a set.
-			if u := f.upvalue(i); u != nil {
+			if u := f.upvalue(i); u != nil && !(c.skipsVariables && f.p.variables>>i&1 != 0) {
 				c.total += upvalueSize
 				c.object(u.v.p)
 			}

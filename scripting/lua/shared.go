@@ -7,9 +7,9 @@ import (
 	"unsafe"
 )
 
-// ReachesVariable reports whether the roots reach an upvalue that can change, even if only other functions can assign to it. Those must
-// have been among the roots of this or an earlier call. It is called like Adopt, which sees only what the roots themselves can change.
-func (s *State) ReachesVariable(roots ...Value) bool {
+// MarkVariables finds the upvalues within reach of the roots that can change, and reports whether there are any. The function that
+// assigns to one may be within reach of an earlier call's roots instead. It is called like Adopt.
+func (s *State) MarkVariables(roots ...Value) bool {
 	var closures []*closure
 	variables := map[*upvalue]bool{}
 	s.reachable(roots, func(p unsafe.Pointer) {
@@ -36,6 +36,25 @@ func (s *State) ReachesVariable(roots ...Value) bool {
 	return len(variables) > 0
 }
 
+// Changeable is the result of Adopt without the present values of the upvalues that MarkVariables has found.
+func (s *State) Changeable(roots ...Value) (found bool) {
+	c := s.newWalk()
+	c.skipsVariables = true
+	c.visit(roots, func(p unsafe.Pointer) { found = found || changeable(p) })
+	return found
+}
+
+// FreezeExcept is Freeze without the tables that others reach.
+func (s *State) FreezeExcept(others []Value, roots ...Value) {
+	c := s.newWalk()
+	c.visit(others, func(unsafe.Pointer) {})
+	c.visit(roots, func(p unsafe.Pointer) {
+		if (*header)(p).kind == tagTable {
+			(*Table)(p).stamp |= frozen
+		}
+	})
+}
+
 // A CodeWatch finds out whether a caller of a library's exports may have stored code where these reach it. Code is a function,
 // coroutine or userdata. That includes the exported functions and those that they create, which a caller could make run with values of
 // its choice.
@@ -54,7 +73,8 @@ type CodeWatch struct {
 
 type edge struct{ from, to unsafe.Pointer }
 
-// WatchCode begins to watch the exports of the library whose main function is source. roots are all its entry points. It is called like Adopt.
+// WatchCode begins to watch the exports of the library whose main function is source. roots are all its entry points.
+// It is called like Adopt.
 func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, roots ...Value) *CodeWatch {
 	w := &CodeWatch{state: s, source: source, exports: exports, clean: s.barrier.writes,
 		objects: map[unsafe.Pointer]bool{}, edges: map[edge]bool{}, public: map[*Proto]bool{}}
