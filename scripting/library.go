@@ -170,6 +170,7 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 		if ld.playback != nil {
 			ld.keepLocals(c, lib)
 		}
+		limits.cpu *= 2 // for the walks over what the code has built
 		ld.adopt(libs, lib)
 	}
 	if e := ld.state.RunIn(ld.loadEnv, lib.proto, loaded); e != nil {

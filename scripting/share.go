@@ -3,7 +3,6 @@ package scripting
 // Code that libraries share, an extension: redis.export and redis.require.
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -82,8 +81,8 @@ func (ld *loader) require(c *lua.Call) int {
 	if ld.run.active || ld.inCommand && lib == ld.libs.byName[name] { // top-level code can use its state too; bundled libraries have none
 		ld.useLibrary(lib)
 	}
-	if l := ld.loading; l != nil && !slices.Contains(l.requires, lib) {
-		l.requires, l.loadedWith = append(l.requires, lib), cmp.Or(l.loadedWith, lib.storedCode())
+	if ld.loading != nil {
+		ld.loading.require(lib)
 	}
 	return c.Return1(lib.exports)
 }

@@ -37,8 +37,7 @@ func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
 			roots, inherited = append(roots, other.exports), append(inherited, other.guard)
 		}
 	}
-	ld.state.Adopt(ld.loadEnv, roots...)
-	variables := ld.state.MarkVariables(roots...)
+	variables := ld.state.AdoptVariables(ld.loadEnv, roots...)
 	if len(lib.ownerFunctions()) > 0 {
 		ld.freeze(libs, lib, own, libs.required(lib))
 	} else if len(lib.callbacks) > 0 {
@@ -92,13 +91,14 @@ func (vm *interpreter) useState(lib *library) {
 	}
 }
 
-// sharedWrite precedes a run's first write to each object that is older than the run. It can raise engine.Conflict.
+// sharedWrite precedes a run's first write to an object that is older than the run. It can raise engine.Conflict.
 func (vm *interpreter) sharedWrite() {
 	if vm.run.active {
 		vm.runOnce()
 		vm.opt.KS.UseOutsideState()
 		vm.run.used.write()
 	} else if vm.loading != nil {
+		vm.loading.wrote = true
 		expose(vm.loading.requires...)
 	}
 }

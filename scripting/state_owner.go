@@ -6,6 +6,7 @@ package scripting
 // on, lua.CodeWatch inspects its state before an owner's run uses it.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/evald/evald/command"
@@ -17,6 +18,7 @@ type exposure struct {
 	requires []*library     // those that its top level has required
 	exposed  bool           // if so, all that it requires are too
 	watch    *lua.CodeWatch // nil: its exports reach no state
+	wrote    bool           // its top level has changed older objects
 	// loadedWith names a library whose state held a caller's code while this one was loading. Its top level may have kept that code.
 	loadedWith string
 }
@@ -32,7 +34,7 @@ func (u *stateUse) add(lib *library) {
 	if !slices.Contains(u.others, lib) {
 		u.others = append(u.others, lib)
 	}
-	if u.wrote { // the barrier does not report a second write to the same object
+	if u.wrote { // the barrier reports only the first write
 		u.write()
 	}
 }
@@ -54,6 +56,17 @@ func expose(libs ...*library) {
 			lib.exposed = true
 			expose(lib.requires...)
 		}
+	}
+}
+
+// require notes that the top level of lib requires other. It can stop the run.
+func (lib *library) require(other *library) {
+	if slices.Contains(lib.requires, other) {
+		return
+	}
+	lib.requires, lib.loadedWith = append(lib.requires, other), cmp.Or(lib.loadedWith, other.storedCode())
+	if lib.wrote { // the barrier reports only the first write
+		expose(other)
 	}
 }
 

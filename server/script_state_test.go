@@ -158,6 +158,7 @@ func TestEveryWayToStoreCodeIsNoticed(t *testing.T) {
 	for name, c := range map[string]struct{ code, call string }{
 		"top level":                      {plant + "redis.export{}", "PING"},
 		"function":                       {"local s = redis.require('store') redis.register_function('f', function() s.put('hook', pcall) end)", "FCALL f 0"},
+		"second write":                   {"redis.require('counter').add() " + plant + "redis.export{}", "PING"},
 		"late require":                   {"redis.register_function('f', function() " + plant + "end)", "FCALL f 0"},
 		"command that the library calls": {"redis.register_command{name = 'x.f', callback = function() " + plant + "end}", "FCALL outer 0"},
 	} {
@@ -166,6 +167,7 @@ func TestEveryWayToStoreCodeIsNoticed(t *testing.T) {
 			w.loadLateStore()
 			w.load(lateStore + " redis.register_function('outer', function() cache.n = 1 redis.call('x.f') end)")
 			w.expect("FCALL reset 0", "1")
+			w.load("#!lua name=counter\nlocal n = 0 redis.export{add = function() n = n + 1 end}")
 			w.load("#!lua name=other\n" + c.code)
 			w.do(c.call)
 			w.starts("FCALL label 0", "-ERR a function has been stored")

@@ -110,3 +110,20 @@ func TestResumeKeepsWhatTheHostHasSetUp(t *testing.T) {
 		t.Errorf("the filtered clock = %s with %d guarded writes, want 5 and 1", got, writes)
 	}
 }
+
+func TestOpenBarrierStillProtectsTables(t *testing.T) {
+	s := New()
+	s.SetCompile(CompileEverything)
+	keptFunctions(t, s, "local n return function(t) n = 1 local o = {pi = 3} for i = 1, 200 do if i == 200 then o = t end o.pi = i end end, "+
+		"{pi = 3}")
+	guard := s.Guard(nil, nil, s.Global("get"))
+	for range 3 {
+		runtime.GC()
+		if got := answer(s, "put({pi = 3}) return (pcall(put, math))"); got != "b:false" || guard.Broken() {
+			t.Fatalf("a write to math succeeds: %s; the guard is broken: %t", got, guard.Broken())
+		}
+	}
+	if got := answer(s, "put(get)"); got != "" || !guard.Broken() {
+		t.Errorf("a write to a guarded table = %q, and is noticed: %t", got, guard.Broken())
+	}
+}

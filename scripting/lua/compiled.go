@@ -114,7 +114,7 @@ func (t *Thread) backEdge(i uint64) {
 func (t *Thread) machine(m *jit.Machine, depth int) *jit.Machine {
 	ci := &t.ci[depth]
 	m.Stack, m.Closure, m.CallRoom = mirrors(t.stack[ci.base:t.soft]), (*jit.Closure)(unsafe.Pointer(ci.cl)), len(t.ci)-1-depth
-	m.Stamp = uint64(t.s.stamp)
+	m.Stamp, m.StampMask = uint64(t.s.stamp), uint64(t.s.stampMask)
 	return m
 }
 

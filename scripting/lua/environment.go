@@ -31,7 +31,7 @@ func (c *Call) RunIn(env *Table, p *Proto) {
 //
 // keeps reports whether a call of the roots can now keep a value for a later call. That is so if the roots reach
 // anything changeable, such as a table, a coroutine, or a variable that a function assigns to. Changes by
-// setfenv do not count, see keepEnvironment. Other functions may change what the roots reach: see MarkVariables.
+// setfenv do not count, see keepEnvironment. Other functions may change what the roots reach: see AdoptVariables.
 func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagFunction {
@@ -77,7 +77,7 @@ func (c *counter) visit(roots []Value, visit func(p unsafe.Pointer)) {
 	for _, v := range roots {
 		c.object(v.p)
 	}
-	for len(c.todo) > 0 {
+	for len(c.todo) > 0 && !c.done {
 		p := c.todo[len(c.todo)-1]
 		c.todo = c.todo[:len(c.todo)-1]
 		visit(p)

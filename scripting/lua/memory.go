@@ -19,6 +19,7 @@ type counter struct {
 	seen           map[unsafe.Pointer]bool
 	reached        func(p unsafe.Pointer) // replaces enqueue during references
 	skipsVariables bool                   // see Changeable
+	done           bool                   // ends a visit early
 }
 
 // A count runs when memory is short, so its list must stay small: beyond longList, objects are walked at once.

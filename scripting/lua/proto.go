@@ -36,7 +36,7 @@ type Proto struct {
 
 	// These have a bit for each upvalue.
 	assigns   uint64 // the function, or one inside it, assigns to it
-	variables uint64 // any function does, see MarkVariables
+	variables uint64 // any function does, see AdoptVariables
 
 	class   Compile       // the mode that compiles it
 	loops   *loops        // nil before a watched loop runs

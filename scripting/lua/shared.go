@@ -7,9 +7,9 @@ import (
 	"unsafe"
 )
 
-// MarkVariables finds the upvalues within reach of the roots that can change, and reports whether there are any. The function that
-// assigns to one may be within reach of an earlier call's roots instead. It is called like Adopt.
-func (s *State) MarkVariables(roots ...Value) bool {
+// AdoptVariables is Adopt with another result. It finds the upvalues within reach of the roots that can change, and reports whether there
+// are any. The function that assigns to one may be within reach of an earlier call's roots instead.
+func (s *State) AdoptVariables(env *Table, roots ...Value) bool {
 	var closures []*closure
 	variables := map[*upvalue]bool{}
 	s.reachable(roots, func(p unsafe.Pointer) {
@@ -17,6 +17,9 @@ func (s *State) MarkVariables(roots ...Value) bool {
 			return
 		}
 		f := (*closure)(p)
+		if f.env == env {
+			f.env = s.globals
+		}
 		closures = append(closures, f)
 		for i := range int(f.nup) {
 			// An open upvalue is a register of a suspended coroutine, which assigns to it directly.
@@ -36,11 +39,14 @@ func (s *State) MarkVariables(roots ...Value) bool {
 	return len(variables) > 0
 }
 
-// Changeable is the result of Adopt without the present values of the upvalues that MarkVariables has found.
+// Changeable is the result of Adopt without the present values of the upvalues that AdoptVariables has found.
 func (s *State) Changeable(roots ...Value) (found bool) {
 	c := s.newWalk()
 	c.skipsVariables = true
-	c.visit(roots, func(p unsafe.Pointer) { found = found || changeable(p) })
+	c.visit(roots, func(p unsafe.Pointer) {
+		found = changeable(p)
+		c.done = found
+	})
 	return found
 }
 
@@ -65,7 +71,7 @@ type CodeWatch struct {
 	trusted []*CodeWatch // this one, and those of the libraries that it requires
 	clean   uint64       // barrier.writes when no code was found
 
-	// The library as it was loaded.
+	// The code of the library as it was loaded, and the references to it.
 	objects map[unsafe.Pointer]bool
 	edges   map[edge]bool
 	public  map[*Proto]bool // of the functions that the exports reached
@@ -80,22 +86,28 @@ func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, r
 		objects: map[unsafe.Pointer]bool{}, edges: map[edge]bool{}, public: map[*Proto]bool{}}
 	w.trusted = append([]*CodeWatch{w}, required...)
 	c := counter{s: s, seen: w.objects}
-	s.reachable(roots, func(p unsafe.Pointer) {
-		w.objects[p] = true
-		c.references(p, func(to unsafe.Pointer) { w.edges[edge{p, to}] = true })
-	})
-	s.reachable([]Value{exports}, func(p unsafe.Pointer) {
+	record := func(p unsafe.Pointer) {
+		c.references(p, func(to unsafe.Pointer) {
+			if (*header)(to).kind != tagTable || to == unsafe.Pointer(s.globals) {
+				w.objects[to], w.edges[edge{p, to}] = true, true
+			}
+		})
+	}
+	walk := s.newWalk()
+	walk.visit([]Value{exports}, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagFunction {
 			w.public[(*closure)(p).p] = true
 		}
+		record(p)
 	})
+	walk.visit(roots, record)
 	return w
 }
 
 // Found reports whether there is such code now. After any shared write it visits all that the exports reach, so it can suspend or stop
 // the run. A nil CodeWatch finds nothing.
 func (w *CodeWatch) Found() (found bool) {
-	if w == nil || w.clean == w.state.barrier.writes {
+	if w == nil || w.clean == w.state.barrier.writes && !w.state.barrierOpen() {
 		return false
 	}
 	c := counter{s: w.state, seen: w.objects}

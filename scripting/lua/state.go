@@ -48,7 +48,7 @@ type State struct {
 type runState struct {
 	// steps are left of the present slice, and bytes of the present lap; see budget.go.
 	steps, bytes            int64
-	stamp                   stamp // see barrier.go
+	stamp, stampMask        stamp // see barrier.go
 	slicesUsed              int64
 	stepsBefore             int64 // used in slices of another length
 	nativeHeld, nativeStart int64 // for counting what natives allocate, see recount
@@ -89,6 +89,7 @@ const DefaultMaxSource = 1 << 20
 // New returns a state with the whole library, protected as Redis protects it.
 func New() *State {
 	s := &State{runState: runState{reuse: new(reuse)}, names: make(map[string]*String), maxSource: DefaultMaxSource}
+	s.nextStamp()
 	s.SetReuse(defaultReuse)
 	s.SetBudget(Budget{})
 	for i, name := range eventNames {

@@ -70,7 +70,7 @@ func (t *Thread) run() (yielded bool) {
 			continue
 		case fastSetUpval:
 			u := *(**upvalue)(unsafe.Add(cl.ups, uintptr(operandB(i))))
-			if u.stamp != s.stamp {
+			if u.stamp&s.stampMask != s.stamp {
 				ci.pc = pc
 				t.opSetUpvalue(i)
 				goto reload
@@ -161,12 +161,12 @@ func (t *Thread) run() (yielded bool) {
 						continue
 					}
 					// A new key whose main position has never been used, as in a constructor.
-					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.stamp != s.stamp {
+					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.stamp&s.stampMask != s.stamp {
 						goto setSlow
 					}
 					n.key = key.value()
 				}
-				if (n.val.n != tagNil || o.meta == nil) && o.stamp == s.stamp {
+				if (n.val.n != tagNil || o.meta == nil) && o.stamp&s.stampMask == s.stamp {
 					o.absent = 0
 					from := base
 					if uint8(i) == fastSetFieldK {
@@ -192,7 +192,7 @@ func (t *Thread) run() (yielded bool) {
 						goto setSlow
 					}
 					slot := o.slot(uint32(n - 1))
-					if slot.n == tagNil && o.meta != nil || o.stamp != s.stamp {
+					if slot.n == tagNil && o.meta != nil || o.stamp&s.stampMask != s.stamp {
 						goto setSlow
 					}
 					from := base

@@ -25,5 +25,5 @@
 //     that stops the world, and Go cannot stop a goroutine in generated code. No machine register outlives an exit.
 //  5. A script's constants stay in a data block that is not executable. The code contains only register offsets and 5-bit shift counts.
 //  6. Code is never writable and executable at once. A failure to compile or to map memory leaves the work to the interpreter.
-//  7. It writes only to tables and upvalues that have the run's stamp. The VM's write barrier sees the first write to any other.
+//  7. It leaves a run's first write to an older table or upvalue to the VM's write barrier.
 package jit

@@ -31,6 +31,7 @@ const (
 	stackRoomWord
 	callRoomWord
 	stampWord
+	stampMaskWord
 	nilWord // two words: the value that a lookup finds for a missing key
 
 	firstHome     place = 32 // each slot has a home, for when it has no machine register
@@ -110,8 +111,9 @@ type Exit struct {
 type Machine struct {
 	Stack    []Value // from its register 0 on, as far as calls need not grow it
 	Closure  *Closure
-	CallRoom int    // calls that fit on the call stack
-	Stamp    uint64 // machine code writes only to tables and upvalues that have it
+	CallRoom int // calls that fit on the call stack
+
+	Stamp, StampMask uint64 // machine code writes only to tables and upvalues whose masked stamp is Stamp
 }
 
 // A Program is the machine code for the loops of one function. It is unmapped when it becomes unreachable.
@@ -193,7 +195,8 @@ func (p *Program) Run(e Entry, m *Machine, steps *int64) *Exit {
 	}
 	given, data := min(*steps, maxSteps), (*[nilWord]uint64)(p.data)
 	data[stepsWord], data[closureWord] = uint64(given), uint64(uintptr(unsafe.Pointer(m.Closure)))
-	data[stackRoomWord], data[callRoomWord], data[stampWord] = uint64(len(m.Stack)), uint64(m.CallRoom), m.Stamp
+	data[stackRoomWord], data[callRoomWord] = uint64(len(m.Stack)), uint64(m.CallRoom)
+	data[stampWord], data[stampMaskWord] = m.Stamp, m.StampMask
 	n := call(&p.memory.code[e.start], &m.Stack[0], &data[0])
 	if n < 0 {
 		return nil

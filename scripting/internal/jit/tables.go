@@ -230,6 +230,7 @@ func (t *trace) setIndex(object, key, v value) {
 // writeBarrier leaves a run's first write to an older object to Go. It overwrites CX.
 func (t *trace) writeBarrier(object place, stampOffset int32) {
 	t.op(load, cx, field(object, stampOffset))
+	t.op(and, cx, word(stampMaskWord))
 	t.op(cmp, cx, word(stampWord))
 	t.delegate(notEqual, "it changes a table or variable of an earlier call")
 }
