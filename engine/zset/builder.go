@@ -1,44 +1,41 @@
 package zset
 
-import "github.com/evald/evald/engine/dict"
-
-// A Builder makes a set from distinct members. It is fastest if they come in the set's order.
+// A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it fills the table as it
+// goes, which leaves less work for the end.
 type Builder struct {
 	z     *ZSet
-	list  []scored
-	batch []dict.Entry // not yet in the dict
-	mixed bool         // list is not in order
+	mixed bool // the members are not in order
 }
 
 // NewBuilder returns a builder with room for n members.
 func NewBuilder(n int) *Builder {
-	b := &Builder{z: New(), list: make([]scored, 0, n), batch: make([]dict.Entry, 0, min(n, 256))}
-	b.z.Reserve(n)
-	return b
+	z := &ZSet{staged: make([]scored, 0, n)}
+	z.Reserve(n)
+	return &Builder{z: z}
 }
 
 // Add adds a member that was not added before.
 func (b *Builder) Add(member []byte, score float64) {
-	if len(b.batch) == cap(b.batch) {
-		b.z.dict.InsertAll(b.batch)
-		b.batch = b.batch[:0]
+	const batch = 1024
+	z := b.z
+	if n := len(z.staged); n > 0 && !b.mixed {
+		last, order := z.staged[n-1], orderOf(score)
+		b.mixed = last.order > order || last.order == order && string(z.tree.members.Member(last.e)) > string(member)
 	}
-	e := NewEntry(member, score)
-	b.z.entries += blockSize(len(member))
-	next := scored{orderOf(score), e}
-	if len(b.list) > 0 && !b.mixed {
-		last := b.list[len(b.list)-1]
-		b.mixed = last.order > next.order || last.order == next.order && string(memberOf(last.e)) > string(member)
+	z.Stage(member, score)
+	if len(z.staged)%batch == 0 {
+		z.tree.members.Index()
 	}
-	b.list, b.batch = append(b.list, next), append(b.batch, e)
 }
 
 // Finish returns the set. The builder must not be used afterwards.
 func (b *Builder) Finish() *ZSet {
-	b.z.dict.InsertAll(b.batch)
+	z := b.z
+	z.tree.members.Index()
 	if b.mixed {
-		b.list = inOrder(b.list)
+		z.staged = z.tree.inOrder(z.staged)
 	}
-	b.z.tree.build(b.list)
-	return b.z
+	z.tree.build(z.staged)
+	z.staged = nil
+	return z
 }

@@ -6,50 +6,51 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"unsafe"
 
-	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/engine/internal/paged"
 )
 
 // Check returns the first broken invariant that it finds, or nil. It takes O(n log n).
 func (z *ZSet) Check() error {
-	c := checker{z: z}
-	n, err := c.node(z.tree.root, z.tree.height)
+	t := &z.tree
+	if err := t.members.Check(); err != nil || z.Len() == 0 && t.leaves.Len() == 0 {
+		return err
+	}
+	c := checker{t: t, last: none}
+	n, err := c.node(t.root, t.height)
 	switch {
 	case err != nil:
 		return err
 	case n != z.Len():
-		return fmt.Errorf("zset: %d elements in the tree, %d in the dict", n, z.Len())
-	case c.last != nil && c.last.next != nil:
+		return fmt.Errorf("zset: %d elements in the tree, %d in the table", n, z.Len())
+	case t.leaves.At(c.last).next != none:
 		return errors.New("zset: a leaf follows the last one")
-	case c.leaves != z.tree.leaves || c.inners != z.tree.inners:
-		return fmt.Errorf("zset: %d leaves and %d inner nodes, recorded %d and %d", c.leaves, c.inners, z.tree.leaves,
-			z.tree.inners)
-	case c.bytes != z.entries:
-		return fmt.Errorf("zset: entries take %d bytes, recorded %d", c.bytes, z.entries)
+	case c.leaves != t.leaves.Len() || c.inners != t.inners.Len():
+		return fmt.Errorf("zset: %d leaves and %d inner nodes, recorded %d and %d", c.leaves, c.inners, t.leaves.Len(),
+			t.inners.Len())
 	}
 	return nil
 }
 
 type checker struct {
-	z              *ZSet
+	t              *tree
 	leaves, inners int
-	bytes          int
-	last           *leaf      // the leaf before
-	score          float64    // the element before, or a separator above it
-	entry          dict.Entry // nil at the beginning
-	separator      bool       // the pair above is a separator: the next element may equal it
+	last           uint32  // the leaf before
+	score          float64 // the element before, or a separator above it
+	entry          paged.Ref
+	started        bool // there is such a pair
+	separator      bool // it is a separator: the next element must equal it
 }
 
 // node checks a subtree and returns the number of its elements.
-func (c *checker) node(at unsafe.Pointer, height int) (int, error) {
+func (c *checker) node(at uint32, height int32) (int, error) {
 	if height == 0 {
-		return c.leaf((*leaf)(at))
+		return c.leaf(at)
 	}
-	node := (*inner)(at)
+	node := c.t.inners.At(at)
 	c.inners++
-	if node.n < 1 || node.n > innerCap || height == c.z.tree.height && node.n < 2 {
-		return 0, fmt.Errorf("zset: inner node of %d kids", node.n)
+	if node.height != height || node.n < 1 || node.n > innerCap || height == c.t.height && node.n < 2 {
+		return 0, fmt.Errorf("zset: inner node of %d kids at height %d, recorded %d", node.n, height, node.height)
 	}
 	total := 0
 	for i := range node.n {
@@ -71,44 +72,42 @@ func (c *checker) node(at unsafe.Pointer, height int) (int, error) {
 	return total, nil
 }
 
-func (c *checker) leaf(l *leaf) (int, error) {
+func (c *checker) leaf(id uint32) (int, error) {
+	l := c.t.leaves.At(id)
 	c.leaves++
-	if l.prev != c.last || c.last != nil && c.last.next != l {
+	if l.prev != c.last || c.last != none && c.t.leaves.At(c.last).next != id {
 		return 0, errors.New("zset: leaves are linked wrongly")
 	}
-	c.last = l
-	if l.n > leafCap || l.n == 0 && c.z.tree.height > 0 {
+	c.last = id
+	if l.n > leafCap || l.n == 0 && c.t.height > 0 {
 		return 0, fmt.Errorf("zset: leaf of %d elements", l.n)
 	}
 	for i := range l.n {
 		e := l.entries[i]
-		if c.z.dict.Find(memberOf(e)) != e {
-			return 0, fmt.Errorf("zset: %q is not the dict's entry", memberOf(e))
+		if found, _, ok := c.t.members.Find(c.t.members.Member(e)); !ok || found != e {
+			return 0, fmt.Errorf("zset: %q is not the table's entry", c.t.members.Member(e))
 		}
-		if math.Float64bits(l.scores[i]) != math.Float64bits(scoreOf(e)) {
-			return 0, fmt.Errorf("zset: %q has score %v in its leaf, %v in its entry", memberOf(e),
-				l.scores[i], scoreOf(e))
+		if math.Float64bits(l.scores[i]) != math.Float64bits(c.t.members.Score(e)) {
+			return 0, fmt.Errorf("zset: %q has score %v in its leaf, %v in its entry", c.t.members.Member(e),
+				l.scores[i], c.t.members.Score(e))
 		}
 		if err := c.order(l.scores[i], e); err != nil {
 			return 0, err
 		}
 		c.separator = false
-		c.bytes += blockSize(len(memberOf(e)))
-	}
-	for _, e := range l.entries[l.n:] {
-		if e != nil {
-			return 0, errors.New("zset: a free place of a leaf holds an entry")
-		}
 	}
 	return l.n, nil
 }
 
 // order checks that the pair comes after the one before.
-func (c *checker) order(score float64, e dict.Entry) error {
-	pr := probe{by: byKey, score: score, member: memberOf(e), orEqual: c.separator}
-	if c.entry != nil && !pr.before(c.score, c.entry) {
-		return fmt.Errorf("zset: (%v, %q) does not come after (%v, %q)", score, memberOf(e), c.score, memberOf(c.entry))
+func (c *checker) order(score float64, e paged.Ref) error {
+	pr := probe{by: byKey, score: score, member: c.t.members.Member(e), orEqual: c.separator}
+	if c.separator && (c.entry != e || c.score != score) {
+		return fmt.Errorf("zset: (%v, %q) is not the separator in front of it", score, pr.member)
 	}
-	c.score, c.entry = score, e
+	if c.started && !pr.before(c.t, c.score, c.entry) {
+		return fmt.Errorf("zset: (%v, %q) does not come after (%v, %q)", score, pr.member, c.score, c.t.members.Member(c.entry))
+	}
+	c.score, c.entry, c.started = score, e, true
 	return nil
 }

@@ -4,6 +4,7 @@ package zset
 
 // Cursor is a place in the order. Any change of the set makes it invalid.
 type Cursor struct {
+	tree *tree
 	leaf *leaf
 	i    int
 	rank int
@@ -16,7 +17,7 @@ func (z *ZSet) Seek(rank int) Cursor {
 	}
 	var p path
 	l, i := z.tree.at(rank, &p)
-	return Cursor{l, i, rank}
+	return Cursor{&z.tree, l, i, rank}
 }
 
 // Valid reports whether the cursor is at a member.
@@ -26,7 +27,7 @@ func (c *Cursor) Valid() bool { return c.leaf != nil }
 func (c *Cursor) Next() {
 	c.rank++
 	if c.i++; c.i == c.leaf.n {
-		c.leaf, c.i = c.leaf.next, 0
+		c.leaf, c.i = c.tree.leafOrNil(c.leaf.next), 0
 	}
 }
 
@@ -34,7 +35,7 @@ func (c *Cursor) Next() {
 func (c *Cursor) Prev() {
 	c.rank--
 	if c.i--; c.i < 0 {
-		if c.leaf = c.leaf.prev; c.leaf != nil {
+		if c.leaf = c.tree.leafOrNil(c.leaf.prev); c.leaf != nil {
 			c.i = c.leaf.n - 1
 		}
 	}
@@ -42,17 +43,12 @@ func (c *Cursor) Prev() {
 
 // Prefetch loads the next n members of the cursor's leaf into the CPU cache, so that their cache misses overlap. A negative n
 // means the preceding ones. The result only keeps the loads in the code.
-//
-//go:noinline
 func (c *Cursor) Prefetch(n int) (sum int) {
-	for _, e := range c.leaf.entries[max(min(c.i, c.i+n+1), 0):min(max(c.i+1, c.i+n), c.leaf.n)] {
-		sum += len(memberOf(e))
-	}
-	return sum
+	return c.tree.members.Prefetch(c.leaf.entries[max(min(c.i, c.i+n+1), 0):min(max(c.i+1, c.i+n), c.leaf.n)])
 }
 
 // Member returns the member: a view that stays valid and must not be written to.
-func (c *Cursor) Member() []byte { return memberOf(c.leaf.entries[c.i]) }
+func (c *Cursor) Member() []byte { return c.tree.members.Member(c.leaf.entries[c.i]) }
 
 // Score returns the member's score.
 func (c *Cursor) Score() float64 { return c.leaf.scores[c.i] }

@@ -8,39 +8,38 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"unsafe"
 
-	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/engine/internal/paged"
 )
 
-// NewEntry makes the block of a member for Fill.
-func NewEntry(member []byte, score float64) dict.Entry {
-	if score != score {
-		panic("zset: NaN score")
+// Stage adds a member, which must be new, as part of a bulk load. Until Index, only Stage, Reserve and MemUsage may be called.
+// Members may come in any order; the set's order is fastest, and then byte order.
+func (z *ZSet) Stage(member []byte, score float64) {
+	mustBeNumber(score)
+	if n := len(z.staged); n == cap(z.staged) {
+		z.staged = slices.Grow(z.staged, max(n, leafCap))
 	}
-	return newEntry(member, score)
+	z.staged = append(z.staged, scored{orderOf(score), z.tree.members.Stage(member, score)})
 }
 
-// Fill gives an empty set its members. entries are blocks of NewEntry, each member once. Fill is fastest if
-// they are in the byte order of their members.
-func (z *ZSet) Fill(entries []dict.Entry) {
-	if z.Len() > 0 {
-		panic("zset: Fill of a set that is not empty")
+// Index completes a bulk load. If the set was not empty, it inserts the staged members one by one.
+func (z *ZSet) Index() {
+	t, list := &z.tree, z.staged
+	z.staged = nil
+	t.members.Index()
+	if len(list) == z.Len() {
+		t.build(t.inOrder(list))
+		return
 	}
-	z.dict.Reserve(len(entries))
-	z.dict.InsertAll(entries)
-	list := make([]scored, len(entries))
-	for i, e := range entries {
-		z.entries += blockSize(len(memberOf(e)))
-		list[i] = scored{orderOf(scoreOf(e)), e}
+	for _, p := range list {
+		t.insert(t.members.Score(p.e), p.e)
 	}
-	z.tree.build(inOrder(list))
 }
 
 // scored is an entry and a number that orders like its score.
 type scored struct {
 	order uint64
-	e     dict.Entry
+	e     paged.Ref
 }
 
 const signBit = 1 << 63
@@ -57,23 +56,36 @@ func orderOf(score float64) uint64 {
 	return b | signBit
 }
 
-// inOrder sorts by score, and by member where scores are equal. inOrder sorts by score, equal ones by member.
-func inOrder(list []scored) []scored {
+// scoreFor reverses orderOf, which saves a cache miss. Only the sign of a zero needs the record.
+func (t *tree) scoreFor(p scored) float64 {
+	switch {
+	case p.order > signBit:
+		return math.Float64frombits(p.order &^ signBit)
+	case p.order < signBit:
+		return math.Float64frombits(^p.order)
+	}
+	return t.members.Score(p.e)
+}
+
+// inOrder sorts by score, and by member where scores are equal.
+func (t *tree) inOrder(list []scored) []scored {
 	byScore := func(a, b scored) int { return cmp.Compare(a.order, b.order) }
-	if len(list) < 512 {
+	switch {
+	case slices.IsSortedFunc(list, byScore):
+	case len(list) < 128:
 		slices.SortStableFunc(list, byScore)
-	} else if !slices.IsSortedFunc(list, byScore) {
+	default:
 		list = radixSort(list)
 	}
 	for from := 0; from < len(list); {
 		to := from + 1
 		sorted := true // the sort by score is stable, so this holds if the members were
 		for to < len(list) && list[to].order == list[from].order {
-			sorted = sorted && bytes.Compare(memberOf(list[to-1].e), memberOf(list[to].e)) < 0
+			sorted = sorted && bytes.Compare(t.members.Member(list[to-1].e), t.members.Member(list[to].e)) < 0
 			to++
 		}
 		if !sorted {
-			slices.SortFunc(list[from:to], func(a, b scored) int { return bytes.Compare(memberOf(a.e), memberOf(b.e)) })
+			slices.SortFunc(list[from:to], func(a, b scored) int { return bytes.Compare(t.members.Member(a.e), t.members.Member(b.e)) })
 		}
 		from = to
 	}
@@ -112,41 +124,39 @@ func radixSort(list []scored) []scored {
 
 // subtree is a node with the number of elements below it and the first of them.
 type subtree struct {
-	node  unsafe.Pointer
+	node  uint32
 	count int
 	score float64
-	e     dict.Entry
+	e     paged.Ref
 }
 
-// build makes the tree from elements in order. All nodes are full, except that the last two of each level
+// build fills an empty tree with elements in order. All nodes are full, except that the last two of each level
 // share the rest.
 func (t *tree) build(list []scored) {
-	*t = newTree()
 	if len(list) == 0 {
 		return
 	}
-	var level []subtree
-	last := (*leaf)(t.root)
-	for len(list) > 0 {
-		l := last
-		if len(level) > 0 {
-			l = &leaf{prev: last}
-			last.next, last = l, l
-			t.leaves++
-		}
+	if t.leaves.Len() > 0 {
+		t.leaves.Pop(t.members.Mem()) // the empty root
+	}
+	level := make([]subtree, 0, (len(list)+leafCap-1)/leafCap)
+	t.leaves.Grow(cap(level), t.members.Mem())
+	for last := uint32(none); len(list) > 0; {
+		last = t.newLeaf(last, none)
+		l := t.leaves.At(last)
 		l.n = share(len(list), leafCap)
 		for i, p := range list[:l.n] {
-			l.scores[i], l.entries[i] = scoreOf(p.e), p.e
+			l.scores[i], l.entries[i] = t.scoreFor(p), p.e
 		}
-		level = append(level, subtree{unsafe.Pointer(l), l.n, l.scores[0], l.entries[0]})
+		level = append(level, subtree{last, l.n, l.scores[0], l.entries[0]})
 		list = list[l.n:]
 	}
 	for len(level) > 1 {
 		above := level[:0]
 		for len(level) > 0 {
-			node := &inner{n: share(len(level), innerCap)}
-			t.inners++
-			up := subtree{node: unsafe.Pointer(node), score: level[0].score, e: level[0].e}
+			id, node := t.newInner(t.height + 1)
+			node.n = share(len(level), innerCap)
+			up := subtree{node: id, score: level[0].score, e: level[0].e}
 			for i, kid := range level[:node.n] {
 				node.scores[i], node.entries[i], node.counts[i], node.kids[i] = kid.score, kid.e, kid.count, kid.node
 				up.count += kid.count

@@ -4,13 +4,13 @@ package zset
 
 import (
 	"bytes"
-	"unsafe"
+	"math"
 
-	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/engine/internal/paged"
 )
 
 const (
-	leafCap  = 62
+	leafCap  = 63
 	innerCap = 31
 
 	// A node less than half full is merged with a neighbour if the two fill no more than this. Some room
@@ -19,38 +19,36 @@ const (
 	innerMerge = innerCap * 7 / 8
 
 	maxHeight = 12 // 15^12 elements, if every node is only half full
+
+	none = math.MaxUint32
 )
 
 // leaf holds elements in order. Its score copies make the search local to the leaf.
 type leaf struct {
 	scores     [leafCap]float64
-	entries    [leafCap]dict.Entry
-	next, prev *leaf
+	entries    [leafCap]paged.Ref
+	next, prev uint32 // indexes in tree.leaves, or none
 	n          int
 }
 
-// inner holds kids in order. Pair i of scores and entries separates kid i-1 (all elements below the pair)
-// from kid i (none below it). Pair 0 has no meaning. A separator's entry may have left the set: only its
-// member's bytes count, and they never change.
+// inner holds kids in order. Pair i of scores and entries, the separator, is the first element below kid i. So it never
+// refers to a removed member, whose page may be gone. Pair 0 has no meaning.
 type inner struct {
 	scores  [innerCap]float64
-	entries [innerCap]dict.Entry
-	counts  [innerCap]int            // elements below each kid
-	kids    [innerCap]unsafe.Pointer // *leaf one level above the leaves, *inner higher up
+	entries [innerCap]paged.Ref
+	counts  [innerCap]int    // elements below each kid
+	kids    [innerCap]uint32 // indexes in tree.leaves at height 1, in tree.inners higher up
+	height  int32
 	n       int
 }
 
+// tree orders the records of members. It has no node until the first insertion.
 type tree struct {
-	root   unsafe.Pointer // *leaf if height is 0, else *inner
-	height int
-	leaves int
-	inners int
-}
-
-func newTree() tree { return tree{root: unsafe.Pointer(new(leaf)), leaves: 1} }
-
-func (t *tree) memUsage() int {
-	return t.leaves*(int(unsafe.Sizeof(leaf{}))+8) + t.inners*(int(unsafe.Sizeof(inner{}))+8)
+	members paged.Scores
+	leaves  paged.Array[leaf]
+	inners  paged.Array[inner]
+	root    uint32 // a leaf if height is 0, else an inner node
+	height  int32
 }
 
 type by uint8
@@ -69,7 +67,7 @@ type probe struct {
 	orEqual bool // the place is behind the elements that equal the probe
 }
 
-func (p *probe) before(score float64, e dict.Entry) bool {
+func (p *probe) before(t *tree, score float64, e paged.Ref) bool {
 	if p.by != byLex {
 		if score != p.score {
 			return score < p.score
@@ -78,21 +76,21 @@ func (p *probe) before(score float64, e dict.Entry) bool {
 			return p.orEqual
 		}
 	}
-	c := bytes.Compare(memberOf(e), p.member)
+	c := bytes.Compare(t.members.Member(e), p.member)
 	return c < 0 || c == 0 && p.orEqual
 }
 
 // find returns how many of the pairs are before the probe.
-func (p *probe) find(scores []float64, entries []dict.Entry) int {
+func (p *probe) find(t *tree, scores []float64, entries []paged.Ref) int {
 	low, high := 0, len(scores)
 	if p.by != byLex {
 		low = countBelow(scores, p.score)
-		if low == high || !p.before(scores[low], entries[low]) {
+		if low == high || !p.before(t, scores[low], entries[low]) {
 			return low // as nearly always: no equal score before the probe
 		}
 	}
 	for low < high {
-		if mid := int(uint(low+high) / 2); p.before(scores[mid], entries[mid]) {
+		if mid := int(uint(low+high) / 2); p.before(t, scores[mid], entries[mid]) {
 			low = mid + 1
 		} else {
 			high = mid
@@ -137,6 +135,8 @@ type step struct {
 	i    int // the kid taken
 }
 
+func (s step) kid() uint32 { return s.node.kids[s.i] }
+
 func (p *path) push(node *inner, i int) {
 	p.steps[p.n] = step{node, i}
 	p.n++
@@ -160,6 +160,16 @@ func (p *path) add(delta int) {
 	}
 }
 
+// setSeparator makes the first element of l the separator in front of the path's leaf.
+func (p *path) setSeparator(l *leaf) {
+	for d := p.n - 1; d >= 0; d-- {
+		if s := p.steps[d]; s.i > 0 {
+			s.node.scores[s.i], s.node.entries[s.i] = l.scores[0], l.entries[0]
+			return
+		}
+	}
+}
+
 // locate returns the leaf and index of the first element that is not before the probe. If the index is the
 // leaf's n, the element is the next leaf's first, if there is one. locate fills in p, which must be empty.
 func (t *tree) locate(pr *probe, p *path) (*leaf, int) {
@@ -167,20 +177,20 @@ func (t *tree) locate(pr *probe, p *path) (*leaf, int) {
 	down.orEqual = pr.orEqual || pr.by == byKey // an element equal to a separator is to its right
 	at := t.root
 	for range t.height {
-		node := (*inner)(at)
-		i := down.find(node.scores[1:node.n], node.entries[1:node.n])
+		node := t.inners.At(at)
+		i := down.find(t, node.scores[1:node.n], node.entries[1:node.n])
 		p.push(node, i)
 		at = node.kids[i]
 	}
-	l := (*leaf)(at)
-	return l, pr.find(l.scores[:l.n], l.entries[:l.n])
+	l := t.leaves.At(at)
+	return l, pr.find(t, l.scores[:l.n], l.entries[:l.n])
 }
 
 // at returns the leaf and index of the element of a rank, which must exist.
 func (t *tree) at(rank int, p *path) (*leaf, int) {
 	at := t.root
 	for range t.height {
-		node := (*inner)(at)
+		node := t.inners.At(at)
 		i := 0
 		for rank >= node.counts[i] {
 			rank -= node.counts[i]
@@ -189,20 +199,23 @@ func (t *tree) at(rank int, p *path) (*leaf, int) {
 		p.push(node, i)
 		at = node.kids[i]
 	}
-	return (*leaf)(at), rank
+	return t.leaves.At(at), rank
 }
 
 // mustLocate returns where the element e with the score is.
-func (t *tree) mustLocate(score float64, e dict.Entry, p *path) (*leaf, int) {
-	l, i := t.locate(&probe{by: byKey, score: score, member: memberOf(e)}, p)
+func (t *tree) mustLocate(score float64, e paged.Ref, p *path) (*leaf, int) {
+	l, i := t.locate(&probe{by: byKey, score: score, member: t.members.Member(e)}, p)
 	if i == l.n || l.entries[i] != e {
-		panic("zset: an entry of the dict is not in the tree")
+		panic("zset: an entry of the table is not in the tree")
 	}
 	return l, i
 }
 
-func (t *tree) insert(score float64, e dict.Entry) {
-	pr := &probe{by: byKey, score: score, member: memberOf(e)}
+func (t *tree) insert(score float64, e paged.Ref) {
+	if t.leaves.Len() == 0 {
+		t.root = t.newLeaf(none, none)
+	}
+	pr := &probe{by: byKey, score: score, member: t.members.Member(e)}
 	for {
 		var p path
 		l, i := t.locate(pr, &p)
@@ -220,41 +233,51 @@ func (t *tree) insert(score float64, e dict.Entry) {
 
 // move changes the score of an element from old to score. It does so in place if the neighbours allow, as
 // they mostly do when a score grows a little.
-func (t *tree) move(old float64, e dict.Entry, score float64) {
+func (t *tree) move(old float64, e paged.Ref, score float64) {
 	var p path
 	l, i := t.mustLocate(old, e, &p)
-	pr := probe{by: byKey, score: score, member: memberOf(e)}
-	left := l.prev == nil || score >= old
+	pr := probe{by: byKey, score: score, member: t.members.Member(e)}
+	left := l.prev == none || score >= old
 	if i > 0 {
-		left = pr.before(l.scores[i-1], l.entries[i-1])
+		left = pr.before(t, l.scores[i-1], l.entries[i-1])
 	}
-	right := l.next == nil || score <= old
+	right := l.next == none || score <= old
 	if i < l.n-1 {
-		right = !pr.before(l.scores[i+1], l.entries[i+1])
+		right = !pr.before(t, l.scores[i+1], l.entries[i+1])
 	}
 	if left && right {
 		l.scores[i] = score
+		if i == 0 {
+			p.setSeparator(l)
+		}
 		return
 	}
 	t.cut(&p, l, i, 1)
 	t.insert(score, e)
 }
 
-func (t *tree) remove(score float64, e dict.Entry) {
+func (t *tree) remove(score float64, e paged.Ref) {
 	var p path
 	l, i := t.mustLocate(score, e, &p)
 	t.cut(&p, l, i, 1)
 }
 
-// removeRun removes up to limit elements from rank on, but only those in one leaf. It calls fn for each
+// removeRun removes up to limit members from rank on, but only those in one leaf. It calls fn for each
 // before, and returns how many.
-func (t *tree) removeRun(rank, limit int, fn func(float64, dict.Entry)) int {
+func (t *tree) removeRun(rank, limit int, fn func(member []byte, score float64)) int {
 	var p path
 	l, i := t.at(rank, &p)
 	n := min(limit, l.n-i)
-	for j := i; j < i+n; j++ {
-		fn(l.scores[j], l.entries[j])
+	t.members.Prefetch(l.entries[i : i+n])
+	for j := i; j < i+n && fn != nil; j++ {
+		fn(t.members.Member(l.entries[j]), l.scores[j])
+	}
+	freed := 0
+	for _, e := range l.entries[i : i+n] {
+		t.members.Unlink(t.members.Member(e))
+		freed += t.members.Free(e)
 	}
 	t.cut(&p, l, i, n)
+	t.members.Compact(freed, t)
 	return n
 }

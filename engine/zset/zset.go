@@ -1,10 +1,10 @@
 // Package zset is the big sorted set: members by score, by rank, and by name.
 //
-// Shape: a dict finds a member's entry, one block [score float64][member length u32][member]; a counted
-// B+tree keeps the same entries in order of (score, member bytes). Leaves hold up to 62 (score, entry)
-// pairs in 1 KB and are linked both ways; inner nodes hold up to 31 kids with the number of elements below
-// each, so that rank to member and member to rank are both O(log n). About 58 bytes for each member of 10
-// bytes, everything included.
+// Shape: a paged.Scores holds each member's record and finds it by name; a counted B+tree keeps references
+// to the records in order of (score, member bytes). Leaves hold up to 63 (score, reference) pairs in 1 KB
+// and are linked both ways; inner nodes hold up to 31 kids with the number of elements below each, so that
+// rank to member and member to rank are both O(log n). Records and nodes lie in pages without pointers.
+// About 53 bytes for each member of 10 bytes, everything included.
 //
 // Scores order as numbers (-0 equals 0), equal scores by bytes.Compare of the members. A NaN score panics:
 // the caller must refuse it with an error.
@@ -13,103 +13,55 @@
 package zset
 
 import (
-	"encoding/binary"
 	"math"
-	"unsafe"
-
-	"github.com/evald/evald/engine/dict"
+	"reflect"
 )
 
-// keyOff is where the member starts in an entry's block.
-const keyOff = 12
-
-// ZSet is a sorted set. See New.
+// ZSet is a sorted set. The zero value is an empty one.
 type ZSet struct {
-	dict    *dict.Dict
-	tree    tree
-	entries int // bytes of all entry blocks
+	tree   tree
+	staged []scored // members that wait for Index
 }
 
 // New returns an empty sorted set.
-func New() *ZSet {
-	return &ZSet{dict: dict.New(keyOff), tree: newTree()}
-}
+func New() *ZSet { return new(ZSet) }
 
-func newEntry(member []byte, score float64) dict.Entry {
-	b := make([]byte, keyOff+len(member))
-	binary.LittleEndian.PutUint64(b, math.Float64bits(score))
-	binary.LittleEndian.PutUint32(b[8:], uint32(len(member)))
-	copy(b[keyOff:], member)
-	return unsafe.Pointer(unsafe.SliceData(b))
-}
-
-func scoreOf(e dict.Entry) float64 {
-	return math.Float64frombits(binary.LittleEndian.Uint64((*[8]byte)(e)[:]))
-}
-
-func setScore(e dict.Entry, score float64) {
-	binary.LittleEndian.PutUint64((*[8]byte)(e)[:], math.Float64bits(score))
-}
-
-func memberOf(e dict.Entry) []byte {
-	n := binary.LittleEndian.Uint32((*[4]byte)(unsafe.Add(e, 8))[:])
-	if n == 0 {
-		return nil // keyOff may be the end of the block
+func mustBeNumber(score float64) {
+	if score != score {
+		panic("zset: NaN score")
 	}
-	return unsafe.Slice((*byte)(unsafe.Add(e, keyOff)), n)
-}
-
-// blockSize estimates the memory that the allocator uses for an entry.
-func blockSize(member int) int {
-	if n := keyOff + member; n > 32 {
-		return (n + 15) &^ 15
-	}
-	return (keyOff + member + 7) &^ 7
 }
 
 // Len returns the number of members.
-func (z *ZSet) Len() int { return z.dict.Len() }
+func (z *ZSet) Len() int { return z.tree.members.Len() }
 
 // Score returns the score of member, and whether it is there.
 func (z *ZSet) Score(member []byte) (float64, bool) {
-	e := z.dict.Find(member)
-	if e == nil {
-		return 0, false
-	}
-	return scoreOf(e), true
+	_, score, ok := z.tree.members.Find(member)
+	return score, ok
 }
 
 // Set gives member the score, adding it if it is new. It returns the score from before.
 func (z *ZSet) Set(member []byte, score float64) (old float64, existed bool) {
-	if score != score {
-		panic("zset: NaN score")
-	}
-	e := z.dict.Find(member)
-	if e == nil {
-		e = newEntry(member, score)
-		z.dict.Insert(e)
+	mustBeNumber(score)
+	e, old, existed := z.tree.members.Set(member, score)
+	if !existed {
 		z.tree.insert(score, e)
-		z.entries += blockSize(len(member))
-		return 0, false
-	}
-	old = scoreOf(e)
-	if math.Float64bits(old) != math.Float64bits(score) {
+	} else if math.Float64bits(old) != math.Float64bits(score) {
 		z.tree.move(old, e, score)
-		setScore(e, score)
 	}
-	return old, true
+	return old, existed
 }
 
 // Remove removes member and returns its score.
 func (z *ZSet) Remove(member []byte) (old float64, existed bool) {
-	e := z.dict.Delete(member)
-	if e == nil {
-		return 0, false
+	t := &z.tree
+	e, old, existed := t.members.Unlink(member)
+	if existed {
+		t.remove(old, e)
+		t.members.Compact(t.members.Free(e), t)
 	}
-	old = scoreOf(e)
-	z.tree.remove(old, e)
-	z.entries -= blockSize(len(member))
-	return old, true
+	return old, existed
 }
 
 // DeleteRange removes the members of ranks from to to, both included. It calls fn, if that is not nil, for
@@ -117,25 +69,18 @@ func (z *ZSet) Remove(member []byte) (old float64, existed bool) {
 func (z *ZSet) DeleteRange(from, to int, fn func(member []byte, score float64)) {
 	from, to = max(from, 0), min(to, z.Len()-1)
 	for left := to - from + 1; left > 0; {
-		left -= z.tree.removeRun(from, left, func(score float64, e dict.Entry) {
-			member := memberOf(e)
-			if fn != nil {
-				fn(member, score)
-			}
-			z.dict.Delete(member)
-			z.entries -= blockSize(len(member))
-		})
+		left -= z.tree.removeRun(from, left, fn)
 	}
 }
 
 // Rank returns how many members come before member.
 func (z *ZSet) Rank(member []byte) (int, bool) {
-	e := z.dict.Find(member)
-	if e == nil {
+	e, score, ok := z.tree.members.Find(member)
+	if !ok {
 		return 0, false
 	}
 	var p path
-	_, i := z.tree.locate(&probe{by: byKey, score: scoreOf(e), member: member}, &p)
+	_, i := z.tree.mustLocate(score, e, &p)
 	return p.rank() + i, true
 }
 
@@ -151,6 +96,9 @@ func (z *ZSet) RankOfLex(member []byte, afterEqual bool) int {
 }
 
 func (z *ZSet) rankOf(pr *probe) int {
+	if z.Len() == 0 {
+		return 0
+	}
 	var p path
 	_, i := z.tree.locate(pr, &p)
 	return p.rank() + i
@@ -170,7 +118,7 @@ func (z *ZSet) Random(rnd func() uint64) (member []byte, score float64) {
 // Scan calls fn for the members at the cursor and returns the next one; see dict.Dict.Scan. fn may remove
 // members.
 func (z *ZSet) Scan(cursor uint64, fn func(member []byte, score float64)) uint64 {
-	return z.dict.Scan(cursor, func(e dict.Entry) { fn(memberOf(e), scoreOf(e)) })
+	return z.tree.members.Scan(cursor, fn)
 }
 
 // All calls fn for every member in order until it returns false. fn must not change the set.
@@ -182,10 +130,15 @@ func (z *ZSet) All(fn func(member []byte, score float64) bool) {
 	}
 }
 
-// Reserve makes room in the dict for n members in all.
-func (z *ZSet) Reserve(n int) { z.dict.Reserve(n) }
+// Reserve makes room in the table for n members in all.
+func (z *ZSet) Reserve(n int) { z.tree.members.Reserve(n) }
+
+// Clone returns a copy. It calls yield, unless that is nil, with the bytes of each step.
+func (z *ZSet) Clone(yield func(bytes int)) ZSet {
+	t := z.tree
+	t.members, t.leaves, t.inners = t.members.Clone(yield), t.leaves.Clone(yield), t.inners.Clone(yield)
+	return ZSet{tree: t}
+}
 
 // MemUsage returns the bytes that the set takes, members included.
-func (z *ZSet) MemUsage() int {
-	return int(unsafe.Sizeof(*z)) + z.dict.MemUsage() + z.tree.memUsage() + z.entries
-}
+func (z *ZSet) MemUsage() int { return int(reflect.TypeFor[ZSet]().Size()) + *z.tree.members.Mem() }

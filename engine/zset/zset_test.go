@@ -174,7 +174,8 @@ func TestOrders(t *testing.T) {
 			if err := z.Check(); err != nil {
 				t.Fatal(fill, err)
 			}
-			t.Logf("%s: %d leaves, %.0f%% full, height %d", fill, z.tree.leaves, 100*n/float64(z.tree.leaves*leafCap), z.tree.height)
+			t.Logf("%s: %d leaves, %.0f%% full, height %d", fill, z.tree.leaves.Len(),
+				100*n/float64(z.tree.leaves.Len()*leafCap), z.tree.height)
 			for i := range n {
 				if _, ok := z.Remove(fmt.Append(nil, g(i))); !ok {
 					t.Fatal(fill, empty, i)
@@ -329,15 +330,15 @@ func TestAllocs(t *testing.T) {
 func TestBytesPerMember(t *testing.T) {
 	z, _ := filled(200_000)
 	per := float64(z.MemUsage()) / 200_000
-	t.Logf("%.1f bytes per member of 10 bytes, leaves %.0f%% full", per, 100*200_000/float64(z.tree.leaves*leafCap))
-	if per > 62 {
+	t.Logf("%.1f bytes per member of 10 bytes, leaves %.0f%% full", per, 100*200_000/float64(z.tree.leaves.Len()*leafCap))
+	if per > 56 {
 		t.Errorf("%.1f bytes per member", per)
 	}
 }
 
 func TestFillGivesTheSameSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
-	for _, n := range []int{0, 1, 61, 62, 63, 500, 62*31 + 1, 62 * 31 * 2, 20000} {
+	for _, n := range []int{0, 1, leafCap - 1, leafCap, leafCap + 1, 500, leafCap*innerCap + 1, leafCap * innerCap * 2, 20000} {
 		for _, shuffled := range []bool{false, true} {
 			set, filled := New(), New()
 			var blocks []dict.Entry
