@@ -331,7 +331,7 @@ func hscan(c *Ctx) error {
 		return err
 	}
 	scanReply(c, &o, func(cursor uint64, n *int) (next uint64, seen int) {
-		next = h.Scan(cursor, func(f, v []byte) {
+		next = h.ScanCount(cursor, o.count, func(f, v []byte) {
 			seen++
 			if !o.wants(f) {
 				return

@@ -198,7 +198,7 @@ func sscan(c *Ctx) error {
 		return err
 	}
 	scanReply(c, &o, func(cursor uint64, n *int) (next uint64, seen int) {
-		next = s.Scan(cursor, func(m []byte) {
+		next = s.ScanCount(cursor, o.count, func(m []byte) {
 			seen++
 			if o.wants(m) {
 				c.Reply.Bulk(m)

@@ -283,7 +283,7 @@ func zscan(c *Ctx) error {
 		return err
 	}
 	scanReply(c, &o, func(cursor uint64, n *int) (next uint64, seen int) {
-		next = z.Scan(cursor, func(m []byte, s float64) {
+		next = z.ScanCount(cursor, o.count, func(m []byte, s float64) {
 			seen++
 			if !o.wants(m) {
 				return

@@ -269,6 +269,7 @@ func (a *Applier) setHeader(key, value []byte) error {
 	e = db.resize(e, r.kind, len(r.value), 0)
 	copy(entryValue(e), r.value)
 	*entryMeta(e) = *entryMeta(e)&^flagGrown | r.flags&flagGrown
+	db.timedHashes.update(e)
 	db.named(e)
 	return nil
 }

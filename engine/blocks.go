@@ -15,15 +15,15 @@ import (
 //
 // Only blocks keeps the entries alive. The table is weak: the collector would need seconds to follow 10 million pointers.
 type blocks struct {
-	large    chunked.List[entry]  // by largeNumber; nil: none
-	vacant   chunked.List[uint32] // numbers without an entry
-	pages    []*page              // by page.index; nil: none
-	unused   []uint32             // indexes of pages without a page
-	room     [len(paged)]*page    // by size: pages with room, linked by next and prev
-	places   [len(paged)]int      // by size: places in all pages
-	unfilled [len(paged)]int      // by size: places without an entry
-	loose    int                  // 1 + the index of a size that needs compaction, or 0
-	dropped  []*page              // given up since the last sweep: retired may refer to them
+	large    chunked.List[entry]    // by largeNumber; nil: none
+	vacant   chunked.List[uint32]   // numbers without an entry
+	pages    []*page                // by page.index; nil: none
+	unused   []uint32               // indexes of pages without a page
+	room     [len(pagedSizes)]*page // by size: pages with room, linked by next and prev
+	places   [len(pagedSizes)]int   // by size: places in all pages
+	unfilled [len(pagedSizes)]int   // by size: places without an entry
+	loose    int                    // 1 + the index of a size that needs compaction, or 0
+	dropped  []*page                // given up since the last sweep: retired may refer to them
 	spare    spare
 	lent     bool    // a Decoder's
 	retired  []entry // made or removed in this turn
@@ -37,7 +37,7 @@ type page struct {
 	index      uint32 // in blocks.pages, counted from 1; 0: it is a Decoder's
 	next, prev uint32 // indexes of other pages with room; 0: none
 	used       uint16 // entries
-	class      uint16 // index in paged of the size of its entries
+	class      uint16 // index in pagedSizes of the size of its entries
 	free       uint16 // place of an entry that was removed, in 8 bytes from the page's begin; 0: none. Its second word names the next
 	fresh      uint16 // the places from here on were never used
 }
@@ -49,16 +49,16 @@ const (
 	largeBytes = 8 // before a large entry: its number and its size
 )
 
-// paged are the sizes of the entries that lie in pages: steps of 8 bytes up to 256, and then those of which some number fills a page.
-var paged = [...]uint16{24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120, 128, 136, 144, 152, 160, 168, 176, 184, 192, 200, 208,
+// pagedSizes are the sizes of the entries that lie in pages: steps of 8 bytes up to 256, and then those of which some number fills a page.
+var pagedSizes = [...]uint16{24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120, 128, 136, 144, 152, 160, 168, 176, 184, 192, 200, 208,
 	216, 224, 232, 240, 248, 256, 280, 296, 320, 352, 384, 416, 448, 488, 544, 584, 624, 680, 736, 816, 904, 960, 1016, 1088, 1168,
 	1256, 1360, 1480, 1632, 1816, maxPaged}
 
-// pagedClass[i] is the index in paged of the smallest size for 8*i bytes.
+// pagedClass[i] is the index in pagedSizes of the smallest size for 8*i bytes.
 var pagedClass = func() (t [maxPaged/8 + 1]uint8) {
 	c := 0
 	for i := range t {
-		for int(paged[c]) < i*8 {
+		for int(pagedSizes[c]) < i*8 {
 			c++
 		}
 		t[i] = uint8(c)
@@ -66,9 +66,9 @@ var pagedClass = func() (t [maxPaged/8 + 1]uint8) {
 	return t
 }()
 
-// placesIn[i] is how many entries of size paged[i] a page holds.
-var placesIn = func() (t [len(paged)]int) {
-	for i, size := range paged {
+// placesIn[i] is how many entries of size pagedSizes[i] a page holds.
+var placesIn = func() (t [len(pagedSizes)]int) {
+	for i, size := range pagedSizes {
 		t[i] = (pageBytes - 8*pageHeader) / int(size)
 	}
 	return t
@@ -77,7 +77,7 @@ var placesIn = func() (t [len(paged)]int) {
 // blockSize returns how many bytes an entry of n bytes takes.
 func blockSize(n int) int {
 	if n <= maxPaged {
-		return int(paged[pagedClass[(n+7)/8]])
+		return int(pagedSizes[pagedClass[(n+7)/8]])
 	}
 	return sizeClass(largeBytes + n)
 }
@@ -98,7 +98,7 @@ func pageOf(e entry) *page { return (*page)(unsafe.Add(e, -8*int(*entryBlockWord
 func (p *page) at(place uint16) entry { return unsafe.Add(unsafe.Pointer(p), 8*int(place)) }
 
 // full reports whether the page has no place for another entry.
-func (p *page) full() bool { return p.free == 0 && 8*int(p.fresh)+int(paged[p.class]) > pageBytes }
+func (p *page) full() bool { return p.free == 0 && 8*int(p.fresh)+int(pagedSizes[p.class]) > pageBytes }
 
 // alloc returns zeroed memory for an entry of n bytes.
 func (b *blocks) alloc(n int) entry {
@@ -115,7 +115,7 @@ func (b *blocks) alloc(n int) entry {
 		p.free = uint16(*entryBlockWord(p.at(place)))
 	} else {
 		place = p.fresh
-		p.fresh += paged[class] / 8
+		p.fresh += pagedSizes[class] / 8
 	}
 	b.unfilled[class]--
 	if p.used++; p.full() {
@@ -250,7 +250,7 @@ func (b *blocks) free(e entry) {
 	if p.full() {
 		b.link(p)
 	}
-	clear(unsafe.Slice((*byte)(e), paged[p.class]))
+	clear(unsafe.Slice((*byte)(e), pagedSizes[p.class]))
 	*entryBlockWord(e), p.free = uint32(p.free), place
 	b.unfilled[p.class]++
 	if p.used--; p.used == 0 && (p.next != 0 || p.prev != 0) { // the last page with room stays: it will be needed again
@@ -314,7 +314,7 @@ func (b *blocks) load(e entry) {
 
 // loaded takes the pages over from the Decoders, which have ended.
 func (b *blocks) loaded() {
-	b.room, b.places, b.unfilled = [len(paged)]*page{}, [len(paged)]int{}, [len(paged)]int{}
+	b.room, b.places, b.unfilled = [len(pagedSizes)]*page{}, [len(pagedSizes)]int{}, [len(pagedSizes)]int{}
 	for _, p := range b.pages {
 		if p == nil {
 			continue

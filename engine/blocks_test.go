@@ -64,7 +64,7 @@ func TestBlocks(t *testing.T) {
 				left++
 			}
 		}
-		if left > len(paged) {
+		if left > len(pagedSizes) {
 			t.Fatalf("%d pages are left of nothing", left)
 		}
 	}
@@ -72,9 +72,9 @@ func TestBlocks(t *testing.T) {
 
 // TestSizesOfBlocks looks at the table of sizes: each is a multiple of 8, and pages of it waste little.
 func TestSizesOfBlocks(t *testing.T) {
-	for i, size := range paged {
+	for i, size := range pagedSizes {
 		room := pageBytes - 8*pageHeader
-		if size%8 != 0 || i > 0 && size <= paged[i-1] || room%int(size)*16 > room {
+		if size%8 != 0 || i > 0 && size <= pagedSizes[i-1] || room%int(size)*16 > room {
 			t.Errorf("size %d: %d of %d bytes of a page are left over", size, room%int(size), room)
 		}
 	}

@@ -4,7 +4,6 @@ package engine
 // record one touch for all its elements. Undo only has to drop the object.
 
 import (
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/zset"
 )
@@ -24,6 +23,9 @@ func (db *DB) insertObject(key []byte, kind Kind, o object, expire int64) {
 // insertSized is insertObject for a caller that knows the bytes of the element rows.
 func (db *DB) insertSized(key []byte, kind Kind, o object, expire int64, bytes int) entry {
 	ks := db.ks
+	if m, ok := ks.mediumFormOf(o); ok {
+		return db.insertMedium(key, m, expire)
+	}
 	i := db.newObject(key, o)
 	e := db.insertBig(key, kind, i, expire)
 	ks.record(touch{kind: touchWhole, obj: i, id: ks.objects.at(i).id})
@@ -70,30 +72,11 @@ func (ks *Keyspace) cloneObject(o object) object {
 	case *moduleObject:
 		return (&ModuleValue{o: o}).clone()
 	case *bigSet:
-		return &bigSet{used: o.used, d: o.d.Clone(func(e dict.Entry) dict.Entry {
-			ks.YieldPoint(len(setMember(e)))
-			return newSetMember(setMember(e))
-		})}
+		return &bigSet{o.Clone(ks.YieldPoint)}
 	case *bigHash:
-		h := &bigHash{used: o.used, packed: o.packed}
-		h.d = o.d.Clone(func(e dict.Entry) dict.Entry {
-			ks.YieldPoint(len(hashValue(e)))
-			at := fieldExpire(e)
-			c := newHashField(hashField(e), hashValue(e), at)
-			if at != 0 {
-				h.times.put(fieldTimer{c}, at)
-			}
-			return c
-		})
-		return h
+		return &bigHash{Hash: o.Clone(ks.YieldPoint), packed: o.packed}
 	case *bigZSet:
-		b := zset.NewBuilder(o.length())
-		o.z.All(func(member []byte, score float64) bool {
-			ks.YieldPoint(len(member))
-			b.Add(member, score)
-			return true
-		})
-		return &bigZSet{z: b.Finish()}
+		return &bigZSet{o.z.Clone(ks.YieldPoint)}
 	case *bigList:
 		l := newBigList()
 		l.l = o.l.Clone(ks.YieldPoint)
@@ -111,11 +94,13 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 		return KindStream, &bigStream{ks, v.Stream}
 	case v.Kind == rdb.Hash && len(v.Fields) > l.HashMaxListpackEntries:
 		h := newBigHash()
-		h.d.Reserve(len(v.Fields))
-		fillInBatches(h, v.Fields, func(f rdb.Field) dict.Entry {
+		h.Reserve(len(v.Fields))
+		for i, f := range v.Fields {
 			ks.YieldPoint(len(f.Value))
-			return newHashField(f.Name, f.Value, f.ExpireAt)
-		})
+			if h.Stage(f.Name, f.Value, f.ExpireAt); endsBatch(i, len(v.Fields)) {
+				h.Index()
+			}
+		}
 		return KindHashBig, h
 	case v.Kind == rdb.ZSet && len(v.Members) > l.ZSetMaxListpackEntries:
 		b := zset.NewBuilder(len(v.Members))
@@ -123,19 +108,10 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 			ks.YieldPoint(len(v.Members[i].Name))
 			b.Add(v.Members[i].Name, v.Members[i].Score)
 		}
-		return KindZSetBig, &bigZSet{z: b.Finish()}
+		return KindZSetBig, &bigZSet{z: *b.Finish()}
 	}
 	return 0, nil
 }
 
-// fillInBatches adds elements to a set or a hash while their blocks are still in the CPU's cache.
-func fillInBatches[T any](o bulkObject, elements []T, block func(T) dict.Entry) {
-	batch := make([]dict.Entry, 0, 256)
-	for i, e := range elements {
-		batch = append(batch, block(e))
-		if len(batch) == cap(batch) || i == len(elements)-1 {
-			o.fill(batch)
-			batch = batch[:0]
-		}
-	}
-}
+// endsBatch reports whether the staged elements are indexed after number i of n, while they are still in the CPU's cache.
+func endsBatch(i, n int) bool { return i%256 == 255 || i == n-1 }

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/compact"
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/intset"
 )
 
@@ -148,6 +147,9 @@ func (c *checker) value(db *DB, e entry, name string) error {
 		if err := validInline(k, entryValue(e)); err != nil {
 			return err
 		}
+		if k == kindHashTimed {
+			return errors.Join(checkCompact(k, entryValue(e), 3), db.timedHashes.check(e, db.idle(e)))
+		}
 		return checkInline(k, entryValue(e))
 	}
 	i := entryObject(e)
@@ -181,12 +183,12 @@ func (c *checker) value(db *DB, e entry, name string) error {
 
 // hash checks the expiry bookkeeping of a hash.
 func (c *checker) hash(h *bigHash, idle bool) error {
-	first := h.times.next()
+	first, timer := h.NextExpiry(), int(h.timer)
 	if (first != 0) != (h.timer > 0) {
 		return fmt.Errorf("its first field expires at %d, its place among the hashes is %d", first, h.timer)
 	}
-	if first != 0 && (h.timer > c.ks.hashes.items.Len() || c.ks.hashes.items.At(h.timer-1).t.h != h ||
-		c.ks.hashes.items.At(h.timer-1).when != first && !(idle && c.ks.hashes.items.At(h.timer-1).when == Never)) {
+	if first != 0 && (timer > c.ks.hashes.items.Len() || c.ks.hashes.items.At(timer-1).t.h != h ||
+		c.ks.hashes.items.At(timer-1).when != first && !(idle && c.ks.hashes.items.At(timer-1).when == Never)) {
 		return fmt.Errorf("its place %d among the hashes is another's", h.timer)
 	}
 	if first != 0 {
@@ -260,47 +262,11 @@ func checkObject(k Kind, o object) error {
 	return nil
 }
 
-func (h *bigHash) check() error {
-	n := 0
-	for i := range h.times.items.Len() {
-		it := h.times.items.At(i)
-		if hashFieldIndex(it.t.e) != i || fieldExpire(it.t.e) != it.when || h.d.Find(hashField(it.t.e)) != it.t.e {
-			return fmt.Errorf("expiry %d is not that of a field", i)
-		}
-		if i > 0 && h.times.items.At((i-1)/4).when > it.when {
-			return fmt.Errorf("expiries are out of order at %d", i)
-		}
-	}
-	h.d.All(func(e dict.Entry) bool {
-		if fieldExpires(e) {
-			n++
-		}
-		return true
-	})
-	if n != h.times.items.Len() {
-		return fmt.Errorf("%d fields with an expiry, %d in the heap", n, h.times.items.Len())
-	}
-	return checkDict(h.d, h.used, hashEntrySize)
-}
-
-func (s *bigSet) check() error {
-	return checkDict(s.d, s.used, func(e dict.Entry) int64 {
-		return int64(sizeClass(setMemberOffset + len(setMember(e))))
-	})
-}
-
+func (h *bigHash) check() error { return h.Check() }
+func (s *bigSet) check() error  { return s.Check() }
 func (z *bigZSet) check() error { return z.z.Check() }
 func (l *bigList) check() error { return l.l.Check() }
 func (l *bigList) mend()        { l.l.Mend() }
-
-func checkDict(d *dict.Dict, used int64, size func(dict.Entry) int64) error {
-	sum := int64(0)
-	d.All(func(e dict.Entry) bool { sum += size(e); return true })
-	if sum != used {
-		return fmt.Errorf("entries take %d bytes, counted as %d", sum, used)
-	}
-	return nil
-}
 
 // objects checks the object table against the owners that the entries named.
 func (c *checker) objects() {

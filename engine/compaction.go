@@ -39,7 +39,7 @@ func (db *DB) compact(class uint16) {
 		p := b.emptiest(class)
 		if p == nil || b.unfilled[class] < max(b.places[class]/256, 2*placesIn[class]) {
 			b.loose = 0
-			for c := range paged {
+			for c := range pagedSizes {
 				b.loosen(uint16(c))
 			}
 			break
@@ -70,6 +70,9 @@ func (db *DB) relocate(e entry) {
 	c := db.blocks.entryOf(entryBlock(e))
 	*db.dict.FindSlot(entryKey(e)) = c
 	revive(c)
+	if entryKind(e) == kindHashTimed {
+		db.timedHashes.replaced(e, c)
+	}
 	if entryHas(c, flagTTL) {
 		db.heap(c).items.At(entryHeapIndex(c)).t = timerOf(c)
 	}
@@ -81,7 +84,7 @@ func (p *page) entries(yield func(entry) bool) {
 	for at := p.free; at != 0; at = uint16(*entryBlockWord(p.at(at))) {
 		free[at/64] |= 1 << (at % 64)
 	}
-	for at := uint16(pageHeader); at < p.fresh; at += paged[p.class] / 8 {
+	for at := uint16(pageHeader); at < p.fresh; at += pagedSizes[p.class] / 8 {
 		if free[at/64]&(1<<(at%64)) == 0 && !yield(p.at(at)) {
 			return
 		}

@@ -3,7 +3,6 @@ package engine
 import (
 	"encoding/binary"
 
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -40,12 +39,12 @@ func (c *elementCursor) advance(o object, row *[]byte, put func(sub, val []byte)
 	for {
 		switch o := o.(type) {
 		case *bigHash:
-			c.cursor = o.d.Scan(c.cursor, func(e dict.Entry) {
-				*row = appendHashRow((*row)[:0], e)
-				put(hashField(e), *row)
+			c.cursor = o.Scan(c.cursor, func(field, val []byte, at int64) {
+				*row = appendHashRow((*row)[:0], val, at)
+				put(field, *row)
 			})
 		case *bigSet:
-			c.cursor = o.d.Scan(c.cursor, func(e dict.Entry) { put(setMember(e), nil) })
+			c.cursor = o.Scan(c.cursor, func(member []byte) { put(member, nil) })
 		case *bigZSet:
 			c.cursor = o.z.Scan(c.cursor, func(member []byte, _ float64) {
 				*row, _ = o.element((*row)[:0], member)

@@ -20,7 +20,7 @@ func (db *DB) find(key []byte) entry {
 	if e != nil && entryHas(e, flagTTL) && db.expired(e) {
 		return nil
 	}
-	if e != nil && entryKind(e) == KindHashBig && db.ks.hashes.items.Len() > 0 && db.ks.unit.active {
+	if e != nil && db.fieldsMayExpire(e) && db.ks.unit.active {
 		_, e = db.expireFields(key, e, math.MaxInt)
 	}
 	return e
@@ -111,6 +111,7 @@ func (db *DB) attach(e entry) {
 	if entryHas(e, flagTTL) {
 		db.heap(e).add(e)
 	}
+	db.timedHashes.update(e)
 	db.named(e)
 }
 
@@ -140,6 +141,9 @@ func (db *DB) detach(e entry) {
 	db.account(e, -1)
 	if entryHas(e, flagTTL) {
 		db.heap(e).remove(e)
+	}
+	if entryKind(e) == kindHashTimed {
+		db.timedHashes.schedule(e, 0)
 	}
 }
 
@@ -237,6 +241,9 @@ func (db *DB) swapBlock(e, c entry) {
 	db.account(e, -1)
 	db.account(c, 1)
 	db.ks.unit.held += db.ks.replaced(e, c)
+	if entryKind(e) == kindHashTimed {
+		db.timedHashes.replaced(e, c)
+	}
 	switch had, has := entryHas(e, flagTTL), entryHas(c, flagTTL); {
 	case had && has:
 		setEntryHeapIndex(c, entryHeapIndex(e))
@@ -253,12 +260,13 @@ func (db *DB) swapBlock(e, c entry) {
 func (db *DB) resize(e entry, kind Kind, vlen, keep int) entry {
 	off := entryValueOffset(e)
 	db.ks.unit.bytes += max(0, vlen-len(entryValue(e)))
-	if before, after := entrySize(e), blockSize(off+vlen); before == after {
+	size := off + vlen + kind.trailer()
+	if entrySize(e) == blockSize(size) && entryKind(e).trailer() == kind.trailer() {
 		setEntryKind(e, kind)
 		*word(e, 8) = uint32(vlen)
 		return e
 	}
-	c := db.blocks.copied(unsafe.Slice((*byte)(e), off+keep), off+vlen)
+	c := db.blocks.copied(unsafe.Slice((*byte)(e), off+keep), size)
 	setEntryKind(c, kind)
 	*word(c, 8) = uint32(vlen)
 	db.swapBlock(e, c)

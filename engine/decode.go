@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/evald/evald/engine/dict"
 )
 
 // A Section is a range of a store's rows; a nil bound is open. A load finishes one section before it begins
@@ -57,10 +55,9 @@ type Decoder struct {
 
 	id     uint64 // of the object whose elements are being read
 	place  home
-	prefix byte         // rowChunk or rowElement
-	obj    object       // nil: none
-	bulk   bulkObject   // obj, if it takes all its elements at once
-	blocks []dict.Entry // elements gathered for bulk
+	prefix byte       // rowChunk or rowElement
+	obj    object     // nil: none
+	bulk   bulkObject // obj, if it takes all its elements at once
 
 	// A collection can outgrow the chunks that it was made with. Once its element rows are twice as many, it is emptied to take them in
 	// bulk, and gets the elements of its chunks back afterwards.
@@ -81,10 +78,10 @@ func (r *rowCopies) add(sub, value []byte) bool {
 // bulkObject is an object that can take all its elements at once. This is faster, because its tables are
 // made in their final size.
 type bulkObject interface {
-	// newBlock makes the block of an element.
-	newBlock(sub, val []byte) (dict.Entry, error)
-	// fill gives an empty object its elements, in the order of their names.
-	fill(blocks []dict.Entry)
+	validRow(val []byte) error
+	// stage gives an empty object one of its elements. It cannot be read before Index.
+	stage(sub, val []byte)
+	Index()
 }
 
 // NewDecoder returns a decoder for ranges of rows.
@@ -216,24 +213,25 @@ func (d *Decoder) put(sub, value []byte) error {
 	if d.bulk == nil {
 		return d.obj.putElement(sub, value)
 	}
-	b, err := d.bulk.newBlock(sub, value)
+	err := d.bulk.validRow(value)
 	if err == nil {
-		d.blocks = append(d.blocks, b)
+		d.bulk.stage(sub, value)
 	}
 	return err
 }
 
 func (d *Decoder) weigh(sub, value []byte) error {
 	bulk := d.obj.(bulkObject)
-	b, err := bulk.newBlock(sub, value)
-	if err != nil {
+	if err := bulk.validRow(value); err != nil {
 		return err
 	}
-	d.blocks = append(d.blocks, b)
 	if d.held.add(sub, value); len(d.held) > 2*d.obj.length() {
 		d.obj.elements(d.older.add)
 		for _, row := range d.older {
 			d.obj.dropElement(row[0])
+		}
+		for _, row := range d.held {
+			bulk.stage(row[0], row[1])
 		}
 		d.bulk, d.weighing, d.held = bulk, false, nil
 	}
@@ -255,8 +253,7 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 	if prefix == rowChunk {
 		o.rows = chunkRows
 	}
-	_, byScore := o.v.(*bigZSet) // the order of its chunks, which fill does not take
-	if o.v.length() == 0 && !(byScore && prefix == rowChunk) {
+	if o.v.length() == 0 {
 		d.bulk, _ = o.v.(bulkObject)
 	} else if prefix == rowElement {
 		_, d.weighing = o.v.(bulkObject)
@@ -266,10 +263,10 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 
 // fill gives the object the elements gathered for it. It takes further ones singly.
 func (d *Decoder) fill() {
-	if d.bulk != nil && len(d.blocks) > 0 {
-		d.bulk.fill(d.blocks)
+	if d.bulk != nil {
+		d.bulk.Index()
 	}
-	// putElement accepts these rows: newBlock has, or the object has made them.
+	// putElement accepts these rows: validRow has, or the object has made them.
 	for _, row := range d.held {
 		_ = d.obj.putElement(row[0], row[1])
 	}
@@ -278,8 +275,7 @@ func (d *Decoder) fill() {
 			_ = d.obj.putElement(row[0], row[1])
 		}
 	}
-	clear(d.blocks)
-	d.blocks, d.bulk, d.weighing, d.held, d.older = d.blocks[:0], nil, false, nil, nil
+	d.bulk, d.weighing, d.held, d.older = nil, false, nil, nil
 }
 
 func (d *Decoder) endObject() {

@@ -68,7 +68,7 @@ func (r *Reads) addKey(db *DB, key []byte, hash uint64) {
 	if r.List = append(r.List, Dependency(hash)); len(r.List)/2 > r.MaxKeys {
 		r.compact()
 	}
-	if e := db.dict.Find(key); e != nil && (entryHas(e, flagTTL) || entryKind(e) == KindHashBig && db.ks.hashes.items.Len() > 0) {
+	if e := db.dict.Find(key); e != nil && (entryHas(e, flagTTL) || db.fieldsMayExpire(e)) {
 		r.expiry = true
 	}
 }

@@ -21,18 +21,20 @@
 // and the loop defragments its pages between iterations (compaction.go).
 //
 //   - The hash table uses linear hashing (package dict). It resizes one bucket at a time, without pauses, and preserves SCAN's guarantee.
-//   - A sorted set is a hash table and a counted B+tree.
+//   - A large hash, set or sorted set keeps its elements and tables in pages without pointers (package paged), so the garbage collector
+//     marks pages, not elements. A sorted set adds a counted B+tree.
 //   - A list consists of chunks that a Fenwick tree indexes.
-//   - A small collection is one byte sequence (package compact).
+//   - A small collection is one byte sequence in its key's block (package compact). So is a medium hash, set or sorted set, which exceeds
+//     Redis's limits but not 4 KB (medium.go). That includes the expiries of fields (hashtimed.go).
 //   - Expiry uses an exact indexed heap per database, without sampling.
 //   - Arrays that grow with the data consist of fixed-size pages (package chunked), so they grow and shrink without copying. These are the
 //     expiry heap, the object table, the touches and the tables of indexes.
 //
 // # Undo
 //
-// A string or small collection is one block. Its first change in a unit copies it to an arena. A block over 32 KB is retained and replaced
-// instead, and a partial update of a long string copies only that part. A large collection records the previous row of each changed
-// element, using the store's codec.
+// A string, or a small or medium collection, is one block. Its first change in a unit copies it to an arena. A block over 32 KB is retained
+// and replaced instead, and a partial update of a long string copies only that part. A large collection records the previous row of each
+// changed element, using the store's codec.
 //
 // # Rows
 //

@@ -60,7 +60,7 @@ func (db *DB) dumpBuiltIn(key []byte, e entry) []byte {
 		return (&Hash{v}).dump(w)
 	case TypeSet:
 		s := Set{v}
-		if entryKind(e) == KindSetInts {
+		if reportedKind(e) == KindSetInts {
 			return w.IntSet(s.Len(), s.ints())
 		}
 		return w.Set(s.Len(), s.Each)
@@ -73,7 +73,7 @@ func (db *DB) dumpBuiltIn(key []byte, e entry) []byte {
 			}
 			return func(f func([]byte, float64) bool) { z.Walk(from, z.Len(), reverse, f) }
 		}
-		if z.small() {
+		if reportedKind(e) == KindZSetCompact {
 			return w.ZSetListpack(walk(false))
 		}
 		return w.ZSet(z.Len(), walk(true))
@@ -87,17 +87,13 @@ func (db *DB) dumpBuiltIn(key []byte, e entry) []byte {
 
 func (h *Hash) dump(w *rdb.Writer) []byte {
 	switch {
-	case entryKind(h.e) == KindHashCompact:
+	case reportedKind(h.e) == KindHashCompact:
 		return w.HashListpack(h.Each)
 	case !h.Expiring():
 		return w.Hash(h.Len(), h.Each)
 	}
-	_, o := h.object()
-	d := o.(*bigHash).d
-	return w.HashExpiring(d.Len(), func(f func(rdb.Field) bool) { // includes the fields that a follower hides
-		d.All(func(e entry) bool {
-			return f(rdb.Field{Name: hashField(e), Value: hashValue(e), ExpireAt: fieldExpire(e)})
-		})
+	return w.HashExpiring(h.value.Len(), func(f func(rdb.Field) bool) { // includes the fields that a follower hides
+		h.all(func(field, val []byte, at int64) bool { return f(rdb.Field{Name: field, Value: val, ExpireAt: at}) })
 	})
 }
 

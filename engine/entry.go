@@ -17,6 +17,7 @@ import (
 //	16          key
 //	            expiry, 12 bytes, only with flagTTL: int64 unix ms, uint32 index in the database's expiry heap
 //	            value
+//	            trailer, the last 4 bytes of the block, only of kindHashTimed
 //
 // Blocks have one of few sizes, so a value that stays within its block's is overwritten in place. An entry's
 // block moves when it changes class: never keep an entry over a mutation of its key.
@@ -47,6 +48,7 @@ const (
 	kindLongString // see longstring.go; Inspect reports it as KindRaw
 	kindModule     // see module.go
 	kindModuleBig
+	kindHashTimed // see hashtimed.go; Inspect reports it as KindHashBig
 	kindCount
 )
 
@@ -71,7 +73,7 @@ func (t Type) String() string {
 }
 
 var kindTypes = [kindCount]Type{TypeString, TypeString, TypeHash, TypeHash, TypeSet, TypeSet, TypeSet, TypeZSet,
-	TypeZSet, TypeList, TypeList, TypeStream, TypeString, TypeModule, TypeModule}
+	TypeZSet, TypeList, TypeList, TypeStream, TypeString, TypeModule, TypeModule, TypeHash}
 
 // Type returns the data type of values of kind k.
 func (k Kind) Type() Type { return kindTypes[k] }
@@ -86,7 +88,7 @@ const (
 	flagTTL   = 1 << 4 // has an expiry
 	flagDirty = 1 << 5 // touched in this turn and not yet encoded for the store
 	flagOwned = 1 << 6 // the running unit made this block: undo already has the previous one
-	flagGrown = 1 << 7 // string was built by APPEND, SETRANGE ...: OBJECT ENCODING says raw
+	flagGrown = 1 << 7 // string was built by APPEND, SETRANGE ...: OBJECT ENCODING says raw. See also flagOutgrown
 	flagMask  = flagTTL | flagDirty | flagOwned | flagGrown
 )
 
@@ -133,15 +135,22 @@ func entryValue(e entry) []byte {
 	return blockBytes(e, entryValueOffset(e), int(*word(e, 8)))
 }
 
-func entrySize(e entry) int { return blockSize(entryValueOffset(e) + int(*word(e, 8))) }
+// trailer returns the size of the trailer: 4 for kindHashTimed, which is the last of 16 kinds, and otherwise 0.
+func (k Kind) trailer() int { return int(k+1) >> 4 << 2 }
 
-// entryCapacity returns how many bytes from e on belong to its block.
+func entryTrailer(e entry) *uint32 { return word(e, uintptr(entryCapacity(e))) }
+
+func entrySize(e entry) int {
+	return blockSize(entryValueOffset(e) + int(*word(e, 8)) + entryKind(e).trailer())
+}
+
+// entryCapacity returns how many bytes from e on belong to its block, without the trailer.
 func entryCapacity(e entry) int {
 	size := entrySize(e)
 	if size > maxPaged {
-		return size - largeBytes
+		size -= largeBytes
 	}
-	return size
+	return size - entryKind(e).trailer()
 }
 
 func ttlBytes(e entry) []byte {
@@ -164,7 +173,7 @@ func entryObject(e entry) uint32 { return binary.LittleEndian.Uint32(entryValue(
 
 // newEntry makes a block for key with room for vlen value bytes, which the caller fills.
 func (b *blocks) newEntry(kind Kind, flags uint32, key []byte, vlen int) entry {
-	n := keyOffset + len(key) + vlen
+	n := keyOffset + len(key) + vlen + kind.trailer()
 	if flags&flagTTL != 0 {
 		n += ttlSize
 	}
@@ -181,7 +190,9 @@ func entryBlock(e entry) []byte {
 	return unsafe.Slice((*byte)(e), entryValueOffset(e)+int(*word(e, 8)))
 }
 
-func (b *blocks) entryOf(block []byte) entry { return b.copied(block, len(block)) }
+func (b *blocks) entryOf(block []byte) entry {
+	return b.copied(block, len(block)+Kind(block[0]&15).trailer())
+}
 
 // copied returns a new block for an entry of n bytes that begins like another.
 func (b *blocks) copied(from []byte, n int) entry {

@@ -30,7 +30,7 @@ type Change struct {
 	DB      int
 	Key     []byte
 	Existed bool // before the changes, even if it had expired
-	// Whole is set if the value is new, was replaced or is stored inline. Otherwise Elements and Ranges have all changes
+	// Whole is set if the value is new, was replaced or is small. Otherwise Elements and Ranges have all changes
 	// of a collection or a string.
 	Whole    bool
 	Header   bool      // the expiry may have changed
@@ -53,11 +53,12 @@ type Change struct {
 	moduleTouches []*touch
 	unexplained   int // touches of the key that no command accounts for
 
-	db *DB
-	e  entry // nil: removed
+	db     *DB
+	e      entry  // nil: removed
+	before []byte // its block before the changes, if undo has a copy
 }
 
-// An Element is a changed part of a big collection.
+// An Element is a changed part of a medium or big collection.
 type Element struct {
 	Name []byte // a field, a member, a list position, or a row key of package stream
 	Had  bool   // it existed before the changes
@@ -164,6 +165,9 @@ func (f *Feed) readKey(t *touch) {
 	ks := f.ks
 	switch t.kind {
 	case touchEntry, touchModified, touchAside:
+		if t.relaid {
+			return
+		}
 		if t.db == hiddenID {
 			if name, n := ks.span(t.name), len(f.Records); n == 0 || !bytes.Equal(f.Records[n-1], name) {
 				f.Records = append(f.Records, name)
@@ -171,6 +175,9 @@ func (f *Feed) readKey(t *touch) {
 			return
 		}
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)
+		if t.kind == touchEntry && c.unexplained == 0 && !t.part {
+			c.before = ks.undo[t.prev.from:t.prev.to]
+		}
 		if c.NewExpiry = c.NewExpiry || t.expiry; !t.expiry {
 			c.unexplained++
 		}
@@ -297,11 +304,11 @@ func (c *Change) finish() bool {
 	if c.patchable = !c.Whole && c.Big() && c.Type() == TypeModule; c.patchable {
 		c.Header = c.Header || entryHas(c.e, flagOwned)
 	}
-	if c.Whole || !c.Big() || c.Type() == TypeModule {
+	if c.Whole || !c.Big() && !c.findElements() || c.Type() == TypeModule {
 		c.Whole, c.Elements, c.Ranges = true, c.Elements[:0], c.Ranges[:0]
 		return c.Existed || c.e != nil
 	}
-	c.Header = c.Header || entryHas(c.e, flagOwned) // only the first change of an owned entry is a touchEntry
+	c.Header = c.Header || c.Big() && entryHas(c.e, flagOwned) // only the first change of an owned entry is a touchEntry
 	slices.SortStableFunc(c.Elements, func(a, b Element) int { return bytes.Compare(a.Name, b.Name) })
 	c.Elements = slices.CompactFunc(c.Elements, func(a, b Element) bool { return bytes.Equal(a.Name, b.Name) })
 	slices.SortFunc(c.Ranges, func(a, b [2]int) int { return a[0] - b[0] })
@@ -349,31 +356,37 @@ func (c *Change) Text(scratch []byte) []byte {
 
 func (c *Change) object() object { return c.db.ks.objects.at(entryObject(c.e)).v }
 
-// Len returns the number of elements of a big collection.
-func (c *Change) Len() int { return c.object().length() }
+// Len returns the number of elements of a collection.
+func (c *Change) Len() int { return (&value{db: c.db, e: c.e}).Len() }
 
-// AppendElement appends the row value of an element of a big collection; false if there is no such element.
-func (c *Change) AppendElement(dst, name []byte) ([]byte, bool) { return c.object().element(dst, name) }
-
-// Field returns a field of a big hash, and its expiry in unix ms or 0.
-func (c *Change) Field(name []byte) (val []byte, expireAt int64, ok bool) {
-	e := c.object().(*bigHash).d.Find(name)
-	if e == nil {
-		return nil, 0, false
-	}
-	return hashValue(e), fieldExpire(e), true
+// AppendElement appends the row value of an element of a medium or big collection; false if there is no such element.
+func (c *Change) AppendElement(dst, name []byte) ([]byte, bool) {
+	return (&value{db: c.db, e: c.e}).appendElement(dst, name)
 }
 
-// FieldsExpire reports whether a hash has a field with an expiry. Such a hash is big.
-func (c *Change) FieldsExpire() bool { return (&Hash{value{db: c.db, e: c.e}}).Expiring() }
+func (c *Change) hash() *Hash { return &Hash{value{db: c.db, e: c.e}} }
 
-// EachName iterates over the names of all elements of a big collection.
+// Field returns a field of a hash, and its expiry in unix ms or 0.
+func (c *Change) Field(name []byte) (val []byte, expireAt int64, ok bool) {
+	return c.hash().find(name, nil)
+}
+
+// FieldsExpire reports whether a hash has a field with an expiry.
+func (c *Change) FieldsExpire() bool { return c.hash().Expiring() }
+
+// EachName iterates over the names of all elements of a hash or a big collection.
 func (c *Change) EachName(yield func(name []byte) bool) {
+	if c.Type() == TypeHash {
+		c.hash().all(func(field, _ []byte, _ int64) bool { return yield(field) })
+		return
+	}
 	c.object().elements(func(sub, _ []byte) bool { return yield(sub) })
 }
 
-// Score returns the score of a member of a big sorted set.
-func (c *Change) Score(member []byte) (float64, bool) { return c.object().(*bigZSet).z.Score(member) }
+// Score returns the score of a member of a sorted set.
+func (c *Change) Score(member []byte) (float64, bool) {
+	return (&ZSet{value{db: c.db, e: c.e}}).Score(member)
+}
 
 // ListIndex returns how many elements of a big list precede a position, and whether there is one at it.
 func (c *Change) ListIndex(position []byte) (int, bool) {

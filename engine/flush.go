@@ -8,6 +8,7 @@ type flushed struct {
 	dict    *dict.Dict
 	blocks  *blocks
 	ttl     expiryHeap
+	hashes  timedHashes
 	used    int64
 	objects []uint32
 }
@@ -26,7 +27,7 @@ func (db *DB) Flush() int {
 	if db.observed() {
 		ks.observer.Flushing()
 	}
-	old := &flushed{dict: db.dict, blocks: db.blocks, ttl: db.ttl, used: db.used}
+	old := &flushed{dict: db.dict, blocks: db.blocks, ttl: db.ttl, hashes: db.timedHashes, used: db.used}
 	movedOut := false
 	for i := range ks.objects.slots.Len() {
 		switch o := ks.objects.slots.At(i); {
@@ -59,17 +60,18 @@ func (db *DB) Flush() int {
 // empty forgets every entry.
 func (db *DB) empty() {
 	db.dict, db.blocks, db.ttl, db.used = dict.NewWeak(keyOffset), &blocks{}, expiryHeap{}, 0
-	db.protected, db.slots = tally{}, slotCounts{}
+	db.protected, db.slots, db.timedHashes = tally{}, slotCounts{}, timedHashes{}
 }
 
 func (db *DB) restoreFlushed(f *flushed) {
-	db.dict, db.blocks, db.ttl, db.used = f.dict, f.blocks, f.ttl, f.used
+	db.dict, db.blocks, db.ttl, db.timedHashes, db.used = f.dict, f.blocks, f.ttl, f.hashes, f.used
 	db.recountProtected()
 	if db.ks.shard != nil { // its slots may have thawed while the unit was preempted
 		db.dict.All(func(e entry) bool {
 			if entryHas(e, flagTTL) {
 				db.ttl.moved(e)
 			}
+			db.timedHashes.update(e)
 			return true
 		})
 	}
@@ -110,6 +112,7 @@ func (ks *Keyspace) swap(x, y *DB) {
 	x.dict, y.dict = y.dict, x.dict
 	x.blocks, y.blocks = y.blocks, x.blocks
 	x.ttl, y.ttl = y.ttl, x.ttl
+	x.timedHashes, y.timedHashes = y.timedHashes, x.timedHashes
 	x.used, y.used = y.used, x.used
 	x.slots, y.slots = y.slots, x.slots
 	x.pins, y.pins = y.pins, x.pins

@@ -54,7 +54,7 @@ const lazyThreshold = 64
 // Unlink is Delete that also counts values of many parts, as Redis does. Here all memory is freed in the
 // background anyway.
 func (db *DB) Unlink(key []byte) bool {
-	if e := db.find(key); e != nil && entryKind(e).big() && parts(db.ks.objects.at(entryObject(e)).v) > lazyThreshold {
+	if e := db.find(key); e != nil && reportedKind(e).big() && (&value{db: db, e: e}).parts() > lazyThreshold {
 		db.ks.stats.LazyFreed++
 	}
 	return db.Delete(key)
@@ -62,7 +62,11 @@ func (db *DB) Unlink(key []byte) bool {
 
 // parts estimates, as Redis does, the work of freeing a big value. It counts elements, the nodes of a list,
 // or the nodes and groups of a stream.
-func parts(o object) int {
+func (v *value) parts() int {
+	if v.isInline() {
+		return v.Len()
+	}
+	_, o := v.object()
 	switch o := o.(type) {
 	case *longString, *moduleObject:
 		return 1
@@ -164,8 +168,7 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) {
 		expire := entryExpire(e)
 		dst.insertObject(to, kind, db.ks.cloneObject(db.ks.objects.at(entryObject(e)).v), expire)
 	} else {
-		v := entryValue(e)
-		copy(entryValue(dst.create(to, kind, len(v), entryExpire(e))), v)
+		dst.insertMedium(to, mediumForm{kind, grown, entryValue(e)}, entryExpire(e))
 	}
 	db.ks.stats.Dirty++
 }
@@ -199,6 +202,10 @@ func (db *DB) over(e entry) bool {
 	}
 	if entryHas(e, flagTTL) && db.ks.now > entryExpire(e) {
 		return true
+	}
+	if entryKind(e) == kindHashTimed {
+		_, live := triplesBefore(entryValue(e), db.ks.now)
+		return live < 0
 	}
 	next := db.ks.hashes.next()
 	return next != 0 && (next < db.ks.now || db.slots.idle.keys > 0) && entryKind(e) == KindHashBig && db.allFieldsOver(e)
@@ -268,6 +275,9 @@ func (ks *Keyspace) NextExpire() int64 {
 		if _, when := db.ttl.first(); when != 0 && (next == 0 || when < next) {
 			next = when
 		}
+		if when := db.timedHashes.next(); when != 0 && (next == 0 || when < next) {
+			next = when
+		}
 	}
 	if next == Never {
 		return 0
@@ -312,20 +322,20 @@ func (db *DB) InspectLeft(key []byte) (in Info, dump int, ok bool) {
 }
 
 func (db *DB) describe(e entry) Info {
-	in := Info{Kind: entryKind(e), Size: int64(entrySize(e)) + 8, Idle: db.ks.idle(e),
+	in := Info{Kind: reportedKind(e), Size: int64(entrySize(e)) + 8, Idle: db.ks.idle(e),
 		Freq: db.ks.access.decayed(db.ks, e)}
 	in.Encoding = [...]string{"embstr", "int", "listpack", "hashtable", "intset", "listpack", "hashtable", "listpack", "skiplist",
 		"listpack", "quicklist", "stream", "raw", "raw", "raw"}[in.Kind]
 	if in.Kind == KindRaw && (entryHas(e, flagGrown) || len(entryValue(e)) > embedMax) {
 		in.Encoding = "raw"
 	}
-	if in.Kind == KindHashBig && db.ks.objects.at(entryObject(e)).v.(*bigHash).packed {
+	if in.Kind == KindHashBig && (&Hash{value{db: db, e: e}}).packed() {
 		in.Encoding = "listpackex"
 	}
 	if in.Kind.Type() == TypeModule && db.TypeName(entryKey(e), TypeModule) == "array" {
 		in.Encoding = "sliced-array" // a core type in Redis
 	}
-	if in.Kind.big() {
+	if entryKind(e).big() {
 		o := db.ks.objects.at(entryObject(e)).v
 		in.Size, in.Len = in.Size+o.memory(), o.length()
 		if m, ok := o.(*moduleObject); ok {
@@ -334,6 +344,8 @@ func (db *DB) describe(e entry) Info {
 		if l, ok := o.(*bigList); ok {
 			in.Nodes = l.l.Chunks()
 		}
+	} else if in.Kind.big() {
+		in.Len = (&value{db: db, e: e}).Len()
 	} else {
 		in.Len = len(entryValue(e))
 	}

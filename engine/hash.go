@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"github.com/evald/evald/engine/compact"
-	"github.com/evald/evald/engine/dict"
-)
+import "github.com/evald/evald/engine/compact"
 
 // Hash is a hash opened for one command. It is valid until another key of the database is changed.
 type Hash struct {
@@ -35,21 +32,40 @@ func (h *Hash) Get(field, scratch []byte) ([]byte, bool) {
 		}
 		return elemBytes(compact.Get(b, compact.Next(b, off)), scratch), true
 	}
-	e := h.find(field)
-	if e == nil {
+	val, at, ok := h.find(field, scratch)
+	if h.db.ks.hides(at) {
 		return nil, false
 	}
-	return hashValue(e), true
+	return val, ok
 }
 
-// find returns the entry of a field of a big hash, or nil.
-func (h *Hash) find(field []byte) dict.Entry {
+func (h *Hash) big() *bigHash {
 	_, o := h.object()
-	e := o.(*bigHash).d.Find(field)
-	if e != nil && h.db.ks.hides(e) {
-		return nil
+	return o.(*bigHash)
+}
+
+// width returns how many elements a field takes in an inline hash.
+func (h *Hash) width() int {
+	if h.timed() {
+		return 3
 	}
-	return e
+	return 2
+}
+
+// find returns the value and the expiry of a field, even a hidden one. The hash must exist.
+func (h *Hash) find(field, scratch []byte) (val []byte, at int64, ok bool) {
+	if !h.isInline() {
+		return h.big().Get(field)
+	}
+	b := h.inline()
+	off := compact.Find(b, compact.First(b), field, h.width()-1)
+	if off < 0 {
+		return nil, 0, false
+	}
+	if h.timed() {
+		at, _ = tripleExpiry(b, off)
+	}
+	return elemBytes(compact.Get(b, compact.Next(b, off)), scratch), at, true
 }
 
 // elemBytes returns the text of a compact element, in scratch if it is a number.
@@ -61,17 +77,11 @@ func elemBytes(e compact.Elem, scratch []byte) []byte {
 }
 
 // Set gives field a value and reports whether the field is new. The key is made if absent.
-func (h *Hash) Set(field, val []byte) bool {
-	if h.e == nil || entryKind(h.e) == KindHashCompact {
-		l := &h.db.ks.Limits
-		if len(field) <= l.HashMaxListpackValue && len(val) <= l.HashMaxListpackValue {
-			if created, ok := h.setCompact(field, val, l.HashMaxListpackEntries); ok {
-				return created
-			}
-		}
-		h.convert()
-	}
-	return h.put(field, val, 0)
+func (h *Hash) Set(field, val []byte) bool { return h.put(field, val, 0) }
+
+// outgrowsHash reports whether Redis needs a table for n fields, of which a name or a value has that length.
+func (l *Limits) outgrowsHash(n, length int) bool {
+	return n > l.HashMaxListpackEntries || length > l.HashMaxListpackValue
 }
 
 // SetAll is Set for fields and values in turn. It returns how many fields are new.
@@ -87,18 +97,21 @@ func (h *Hash) SetAll(pairs [][]byte) (created int) {
 	return created
 }
 
-// setAllCompact is SetAll with one edit of the hash. It works only if the hash stays small even if every
-// field is new. Otherwise ok is false and nothing has changed.
+// setAllCompact is SetAll with one edit of the hash. It works only if the encoding does not depend on which
+// fields are new. Otherwise ok is false and nothing has changed.
 func (h *Hash) setAllCompact(pairs [][]byte) (created int, ok bool) {
 	l := &h.db.ks.Limits
-	if h.e != nil && entryKind(h.e) != KindHashCompact || len(pairs) == 0 ||
-		h.Len()+len(pairs)/2 > l.HashMaxListpackEntries {
+	n := h.Len() + len(pairs)/2
+	if h.e != nil && entryKind(h.e) != KindHashCompact || len(pairs) == 0 || n > l.HashMaxListpackEntries {
 		return 0, false
 	}
+	outgrown, size := h.outgrown(), h.size()
 	for _, p := range pairs {
-		if len(p) > l.HashMaxListpackValue {
-			return 0, false
-		}
+		outgrown = outgrown || len(p) > l.HashMaxListpackValue
+		size += len(p) + compact.MaxOverhead
+	}
+	if outgrown && !h.db.ks.fitsMedium(n, l.HashMaxListpackEntries, size) {
+		return 0, false
 	}
 	if len(pairs) == 2 && h.e != nil && len(h.inline()) >= minPatched {
 		return 0, false // Set describes its edit
@@ -113,29 +126,40 @@ func (h *Hash) setAllCompact(pairs [][]byte) (created int, ok bool) {
 		b = compact.Append(compact.Append(b, field), val)
 		created++
 	}
-	h.setInline(KindHashCompact, b)
+	h.setMedium(KindHashCompact, b, outgrown)
 	return created, true
 }
 
 // Update is Set, but keeps the field's expiry.
 func (h *Hash) Update(field, val []byte) bool {
-	at, _ := h.Expire(field)
-	if at == 0 {
-		return h.Set(field, val)
+	at := int64(0)
+	if h.Expiring() {
+		at, _ = h.Expire(field)
 	}
 	return h.put(field, val, at)
 }
 
-// put is Set for a big hash. at is the field's expiry, 0 for none.
+// put is Set with an expiry, 0 for none.
 func (h *Hash) put(field, val []byte, at int64) (created bool) {
+	if h.isInline() {
+		ok, timed := false, at != 0 || h.timed()
+		if timed {
+			created, ok = h.putTimed(field, val, at)
+		} else {
+			created, ok = h.setCompact(field, val)
+		}
+		if ok {
+			return created
+		}
+		h.convert(timed && !h.outgrown())
+	}
 	h.touch(field)
 	i, o := h.object()
-	big, l := o.(*bigHash), &h.db.ks.Limits
-	before := o.memory()
+	big := o.(*bigHash)
+	before := big.memory()
 	h.db.ks.unit.bytes += len(val)
-	created = big.set(field, val, at)
-	if big.packed && (big.d.Len() > l.HashMaxListpackEntries || len(field) > l.HashMaxListpackValue ||
-		len(val) > l.HashMaxListpackValue) {
+	created = big.Set(field, val, at)
+	if big.packed && h.db.ks.Limits.outgrowsHash(big.Len(), max(len(field), len(val))) {
 		big.packed = false
 		if h.db.ks.unit.undo {
 			h.db.ks.record(touch{kind: touchShape, undo: func() { big.packed = true }})
@@ -146,51 +170,57 @@ func (h *Hash) put(field, val []byte, at int64) (created bool) {
 	return created
 }
 
-// setCompact is Set in the small encoding; ok is false if the hash must become big first.
-func (h *Hash) setCompact(field, val []byte, maxEntries int) (created, ok bool) {
-	if h.e == nil {
-		if maxEntries < 1 {
-			return false, false
-		}
-		b := compact.Append(compact.Append(h.edit(), field), val)
-		h.setInline(KindHashCompact, b)
-		return true, true
+// setCompact is Set for an inline hash without expiries; ok is false if the hash must become big first.
+func (h *Hash) setCompact(field, val []byte) (created, ok bool) {
+	var b []byte
+	if h.e != nil {
+		b = h.inline()
 	}
-	b, firstTouch := h.inline(), h.db.ks.turn.touches.Len()
 	if len(b) >= minPatched {
 		prefetchBytes(b)
 	}
+	ks, n, growth, replaced := h.db.ks, compact.Len(b)/2, compact.SizeOf(val), 0
 	off := compact.Find(b, compact.First(b), field, 1)
 	if off < 0 {
-		if compact.Len(b)/2 >= maxEntries {
-			return false, false
-		}
-		h.setInline(KindHashCompact, compact.Append(compact.Append(h.editInPlace(field, val), field), val))
+		n, growth = n+1, growth+compact.SizeOf(field)
+	} else {
+		off = compact.Next(b, off)
+		replaced = compact.SizeAt(b, off)
+		growth -= replaced
+	}
+	was := h.outgrown()
+	outgrown := was || ks.Limits.outgrowsHash(n, max(len(field), len(val)))
+	if outgrown && !ks.fitsMedium(n, ks.Limits.HashMaxListpackEntries, len(b)+growth) {
+		return false, false
+	}
+	if off < 0 {
+		h.setMedium(KindHashCompact, compact.Append(compact.Append(h.editWithin(growth, field, val), field), val), outgrown)
 		return true, true
 	}
-	if compact.Len(b)/2 > maxEntries {
-		return false, false // the limit was lowered
+	firstTouch := ks.turn.touches.Len()
+	h.setMedium(KindHashCompact, compact.Replace(h.editWithin(growth, val), off, val), outgrown)
+	if outgrown == was { // an edit cannot describe a change of the row's flags
+		ks.patches.edit = edit{touch: firstTouch, head: off, tail: len(b) - off - replaced}
 	}
-	off = compact.Next(b, off)
-	size := compact.SizeAt(b, off)
-	h.setInline(KindHashCompact, compact.Replace(h.editWithin(compact.SizeOf(val)-size, val), off, val))
-	h.db.ks.patches.edit = edit{touch: firstTouch, head: off, tail: len(b) - off - size}
 	return false, true
 }
 
 // convert makes the hash big.
-func (h *Hash) convert() {
-	big := newBigHash()
-	var f, v [32]byte
+func (h *Hash) convert(packed bool) {
+	big := &bigHash{packed: packed}
 	if h.e != nil {
-		b := h.inline()
-		for off := compact.First(b); off >= 0; {
-			at := compact.Next(b, off)
-			big.set(elemBytes(compact.Get(b, off), f[:]), elemBytes(compact.Get(b, at), v[:]), 0)
-			off = compact.Next(b, at)
-		}
+		h.all(func(field, val []byte, at int64) bool { big.Stage(field, val, at); return true })
+		big.Index()
 	}
 	h.promote(KindHashBig, big)
+}
+
+// packed reports whether Redis would have the hash in a listpack with expiries.
+func (h *Hash) packed() bool {
+	if h.isInline() {
+		return h.timed() && !h.outgrown()
+	}
+	return h.big().packed
 }
 
 // Delete removes a field and reports whether it was there. Finish then removes an empty key.
@@ -198,23 +228,23 @@ func (h *Hash) Delete(field []byte) bool {
 	if h.e == nil {
 		return false
 	}
-	if entryKind(h.e) == KindHashCompact {
-		b := h.inline()
-		off := compact.Find(b, compact.First(b), field, 1)
+	if h.isInline() {
+		b, kind, width := h.inline(), entryKind(h.e), h.width()
+		off := compact.Find(b, compact.First(b), field, width-1)
 		if off < 0 {
 			return false
 		}
-		h.setInline(KindHashCompact, compact.Delete(h.editInPlace(), off, 2))
+		h.setInline(kind, compact.Delete(h.editInPlace(), off, width))
 		return true
 	}
 	i, o := h.object()
 	big := o.(*bigHash)
-	if big.d.Find(field) == nil {
+	if _, _, ok := big.Get(field); !ok {
 		return false
 	}
 	h.touch(field)
-	before := o.memory()
-	big.dropElement(field)
+	before := big.memory()
+	big.Delete(field)
 	h.db.ks.retime(i)
 	h.grew(o, before)
 	return true
@@ -226,61 +256,77 @@ func (h *Hash) Each(f func(field, val []byte) bool) {
 	if h.e == nil {
 		return
 	}
-	if entryKind(h.e) == KindHashCompact {
-		fb, vb := h.db.ks.enterWalk()
-		defer h.db.ks.leaveWalk()
-		b := h.inline()
-		for off := compact.First(b); off >= 0; {
-			at := compact.Next(b, off)
-			if !f(elemBytes(compact.Get(b, off), fb), elemBytes(compact.Get(b, at), vb)) {
-				return
-			}
-			off = compact.Next(b, at)
+	ks, big := h.db.ks, !h.isInline()
+	h.all(func(field, val []byte, at int64) bool {
+		if big {
+			ks.YieldPoint(len(field) + len(val))
 		}
+		return ks.hides(at) || f(field, val)
+	})
+}
+
+// all is Each with the expiries and the hidden fields, and without yield points. The hash must exist.
+func (h *Hash) all(f func(field, val []byte, at int64) bool) {
+	if !h.isInline() {
+		h.big().All(f)
 		return
 	}
-	_, o := h.object()
-	o.(*bigHash).d.All(func(e dict.Entry) bool {
-		field, val := hashField(e), hashValue(e)
-		h.db.ks.YieldPoint(len(field) + len(val))
-		return h.db.ks.hides(e) || f(field, val)
-	})
+	fb, vb := h.db.ks.enterWalk()
+	defer h.db.ks.leaveWalk()
+	b, timed := h.inline(), h.timed()
+	for off := compact.First(b); off >= 0; {
+		val := compact.Next(b, off)
+		next, at := compact.Next(b, val), int64(0)
+		if timed {
+			next, at = compact.Next(b, next), compact.Get(b, next).Int()
+		}
+		if !f(elemBytes(compact.Get(b, off), fb), elemBytes(compact.Get(b, val), vb), at) {
+			return
+		}
+		off = next
+	}
 }
 
 // Scan calls f for the fields of one step of HSCAN and returns the next cursor; a small hash is one step.
 func (h *Hash) Scan(cursor uint64, f func(field, val []byte)) uint64 {
-	if h.e == nil {
-		return 0
+	return h.ScanCount(cursor, scanCount, f)
+}
+
+// ScanCount is Scan for a caller that wants about count fields. It may get fewer.
+func (h *Hash) ScanCount(cursor uint64, count int, f func(field, val []byte)) uint64 {
+	if !h.isInline() {
+		return h.big().Scan(tableCursor(cursor), func(field, val []byte, at int64) {
+			if !h.db.ks.hides(at) {
+				f(field, val)
+			}
+		})
 	}
-	if entryKind(h.e) == KindHashCompact {
-		h.Each(func(field, val []byte) bool { f(field, val); return true })
-		return 0
-	}
-	_, o := h.object()
-	return o.(*bigHash).d.Scan(cursor, func(e dict.Entry) {
-		if !h.db.ks.hides(e) {
-			f(hashField(e), hashValue(e))
+	step := h.scanStep(cursor, count)
+	h.Each(func(field, val []byte) bool {
+		if step.has(field) {
+			f(field, val)
 		}
+		return true
 	})
+	return step.next()
 }
 
 // Random calls f with a random field; the hash must not be empty.
 func (h *Hash) Random(f func(field, val []byte)) {
-	rnd := h.db.ks.random
-	if entryKind(h.e) == KindHashCompact {
-		fb, vb := h.db.ks.enterWalk()
-		defer h.db.ks.leaveWalk()
-		b := h.inline()
-		off := compact.Index(b, 2*int(rnd()%uint64(h.Len())))
+	ks := h.db.ks
+	if h.isInline() {
+		fb, vb := ks.enterWalk()
+		defer ks.leaveWalk()
+		b, live := h.inline(), h.Len()
+		off := compact.Index(b, h.width()*(h.value.Len()-live+int(ks.random()%uint64(live)))) // hidden fields come first
 		f(elemBytes(compact.Get(b, off), fb), elemBytes(compact.Get(b, compact.Next(b, off)), vb))
 		return
 	}
-	_, o := h.object()
-	d := o.(*bigHash).d
-	e := d.Random(rnd)
-	for tries := 100 * d.Len(); h.db.ks.hides(e) && tries > 0; tries-- { // enough to find a single live field
-		h.db.ks.YieldPoint(0)
-		e = d.Random(rnd)
+	big := h.big()
+	field, val, at := big.Random(ks.random)
+	for tries := 100 * big.Len(); ks.hides(at) && tries > 0; tries-- { // enough to find a single live field
+		ks.YieldPoint(0)
+		field, val, at = big.Random(ks.random)
 	}
-	f(hashField(e), hashValue(e))
+	f(field, val)
 }

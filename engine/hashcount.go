@@ -31,15 +31,19 @@ func (c *hashCounts) remove(h *bigHash) {
 
 // FieldExpires returns the number of hashes with expiring fields.
 func (db *DB) FieldExpires() (n int) {
-	t := db.ks.hashCounts[uint8(db.id)]
-	if t == nil {
-		return 0
+	if t := db.ks.hashCounts[uint8(db.id)]; t != nil {
+		n = db.countOwned(t.all, &t.bySlot)
 	}
-	if db.slots.foreign.keys == 0 {
-		return t.all
+	return n + db.countOwned(db.timedHashes.items.Len(), db.timedHashes.bySlot)
+}
+
+// countOwned returns how many of some keys are not foreign.
+func (db *DB) countOwned(all int, bySlot *[Slots]int32) (n int) {
+	if all == 0 || db.slots.foreign.keys == 0 {
+		return all
 	}
 	for slot := range db.ks.shard.owned.Each {
-		n += int(t.bySlot[slot])
+		n += int(bySlot[slot])
 	}
 	return n
 }
@@ -59,6 +63,13 @@ func (c *checker) hashCounts() {
 		}
 	}
 	for _, db := range ks.dbs {
+		for _, it := range db.timedHashes.items.All {
+			if e := it.t.entry(); db.dict.Find(entryKey(e)) != e || entryKind(e) != kindHashTimed {
+				c.fault("database %d waits for the fields of a hash that it does not have", db.index)
+			} else if !db.foreign(e) {
+				owned[db.id]++
+			}
+		}
 		if n := db.FieldExpires(); n != owned[db.id] {
 			c.fault("database %d counts %d hashes with fields that expire, and has %d", db.index, n, owned[db.id])
 		}

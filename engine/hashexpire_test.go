@@ -110,10 +110,10 @@ func TestExpiredFieldsComeBackWithTheirUnit(t *testing.T) {
 
 func TestEmptyValuesPointIntoTheirBlock(t *testing.T) {
 	for n := range 64 {
-		e := newHashField(make([]byte, n), nil, 0)
-		for _, b := range [][]byte{hashField(e), hashValue(e)} {
-			if at := uintptr(unsafe.Pointer(unsafe.SliceData(b))) - uintptr(e); at >= uintptr(hashEntrySize(e)) {
-				t.Errorf("a field of %d bytes: a slice begins at byte %d of %d", n, at, hashEntrySize(e))
+		e := new(blocks).newEntry(KindRaw, 0, make([]byte, n), 0)
+		for _, b := range [][]byte{entryKey(e), entryValue(e)} {
+			if at := uintptr(unsafe.Pointer(unsafe.SliceData(b))) - uintptr(e); at >= uintptr(entrySize(e)) {
+				t.Errorf("a key of %d bytes: a slice begins at byte %d of %d", n, at, entrySize(e))
 			}
 		}
 	}

@@ -57,7 +57,7 @@ type Keyspace struct {
 	queues  queueTable
 	random  func() uint64
 	objects objectTable
-	hashes  timeHeap[hashTimer] // hashes with expiring fields
+	hashes  timeHeap[hashTimer] // big hashes with expiring fields
 	now     int64               // unix ms, frozen during a unit
 	nowUs   int64
 	takenUs int64 // see takeInstant
@@ -146,6 +146,8 @@ type Keyspace struct {
 	shard                      *slotIndex // nil without ownership
 
 	hashCounts hashCounts
+	fieldCopy  []byte // a name or a value from an inline hash that is being changed
+	repack     repackPass
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.
@@ -218,7 +220,7 @@ func (ks *Keyspace) UsedMemory() int64 {
 		counted = ks.stored
 	}
 	for _, db := range counted {
-		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(db.timed())*16
+		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(db.timed()+db.timedHashes.items.Len())*16
 	}
 	return n
 }
@@ -232,6 +234,8 @@ type DB struct {
 	blocks *blocks    // memory of the entries
 	ttl    expiryHeap // keys by expiry
 	used   int64      // bytes of the entries
+
+	timedHashes timedHashes
 
 	pins      pinSet
 	protected tally // the entries that are never evicted

@@ -37,6 +37,8 @@ func validInline(k Kind, b []byte) error {
 		return nil
 	case kindModule:
 		return validInlineModule(b)
+	case kindHashTimed:
+		return validTriples(b)
 	case KindInt:
 		if len(b) != intBytes {
 			return errors.New("bad integer")

@@ -228,6 +228,7 @@ func (db *DB) attachAll(list []header) {
 			if entryHas(e, flagTTL) {
 				db.heap(e).add(e)
 			}
+			db.timedHashes.update(e)
 			db.named(e)
 		}
 		list = list[n:]

@@ -88,8 +88,9 @@ func (ks *Keyspace) adopt(fresh *Keyspace) (err error) {
 			ks.objects.used += v.memory() - o.v.memory()
 			if h, ok := o.v.(*bigHash); ok {
 				packed := h.packed
-				h.times = timeHeap[fieldTimer]{}
+				o.gone = true
 				ks.retime(at) // takes it out of the heap of hashes
+				o.gone = false
 				v.(*bigHash).timer, v.(*bigHash).packed = 0, packed
 			}
 			if s, ok := v.(*bigStream); ok {

@@ -1,13 +1,11 @@
 package engine
 
 import (
-	"encoding/binary"
 	"strconv"
-	"unsafe"
 
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/decimal"
-	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/engine/internal/paged"
 	"github.com/evald/evald/engine/intset"
 )
 
@@ -44,7 +42,7 @@ func (s *Set) Has(m []byte) bool {
 		b := s.inline()
 		return compact.Find(b, compact.First(b), m, 0) >= 0
 	}
-	return s.big().d.Find(m) != nil
+	return s.big().Has(m)
 }
 
 func (s *Set) big() *bigSet {
@@ -57,57 +55,59 @@ func (s *Set) Add(m []byte) bool {
 	if s.Has(m) {
 		return false
 	}
-	l := &s.db.ks.Limits
-	n, isInt := decimal.ParseInt(m)
-	kind := KindSetCompact
-	if s.e != nil {
-		kind = entryKind(s.e)
-	} else if isInt && l.SetMaxIntsetEntries > 0 {
-		kind = KindSetInts
-	}
-	if kind == KindSetInts {
-		if isInt && s.Len() < l.SetMaxIntsetEntries {
-			b, _ := intset.Add(s.edit(), n)
-			s.setInline(KindSetInts, b)
+	if s.isInline() {
+		if s.addInline(m) {
 			return true
 		}
-		if kind = KindSetBig; !isInt && s.compactWith(m) {
-			s.intsToCompact()
-			kind = KindSetCompact
-		}
+		s.convert()
 	}
-	if kind == KindSetCompact && s.compactWith(m) {
-		s.setInline(KindSetCompact, compact.Append(s.editInPlace(m), m))
-		return true
-	}
-	s.convert()
 	s.touch(m)
 	o := s.big()
 	before := o.memory()
-	o.add(m)
+	o.Add(m)
 	s.grew(o, before)
 	return true
 }
 
-// compactWith reports whether the set stays small with m added.
-func (s *Set) compactWith(m []byte) bool {
-	l := &s.db.ks.Limits
-	return s.Len() < l.SetMaxListpackEntries && len(m) <= l.SetMaxListpackValue
-}
-
-func (s *Set) intsToCompact() {
-	var b []byte
-	s.Each(func(m []byte) bool { b = compact.Append(b, m); return true })
-	s.setInline(KindSetCompact, b)
-}
-
-// convert makes a small or absent set big.
-func (s *Set) convert() {
-	if s.e != nil && entryKind(s.e) == KindSetBig {
-		return
+// addInline adds a new member to an inline set, unless the set must become big first.
+func (s *Set) addInline(m []byte) bool {
+	ks, l, n := s.db.ks, &s.db.ks.Limits, s.Len()+1
+	number, isInt := decimal.ParseInt(m)
+	ints := s.e != nil && entryKind(s.e) == KindSetInts
+	if isInt && (ints || s.e == nil && l.SetMaxIntsetEntries > 0) {
+		b, _ := intset.Add(s.edit(), number)
+		outgrown := s.outgrown() || n > l.SetMaxIntsetEntries
+		if outgrown && !ks.fitsMedium(n, l.SetMaxIntsetEntries, len(b)) {
+			return false
+		}
+		s.setMedium(KindSetInts, b, outgrown)
+		return true
 	}
+	var b []byte
+	size := s.size()
+	if ints {
+		b = ks.scratch[:0]
+		for member := range s.ints() {
+			b = compact.AppendInt(b, member)
+		}
+		size = len(b)
+	}
+	outgrown := s.outgrown() || n > l.SetMaxListpackEntries || len(m) > l.SetMaxListpackValue
+	if outgrown && !ks.fitsMedium(n, l.SetMaxListpackEntries, size+compact.SizeOf(m)) {
+		return false
+	}
+	if !ints {
+		b = s.editInPlace(m)
+	}
+	s.setMedium(KindSetCompact, compact.Append(b, m), outgrown)
+	return true
+}
+
+// convert makes an inline or absent set big.
+func (s *Set) convert() {
 	big := newBigSet()
-	s.Each(func(m []byte) bool { big.add(m); return true })
+	s.Each(func(m []byte) bool { big.Stage(m); return true })
+	big.Index()
 	s.promote(KindSetBig, big)
 }
 
@@ -157,8 +157,7 @@ func (s *Set) Each(f func(m []byte) bool) {
 			}
 		}
 	default:
-		s.big().d.All(func(e dict.Entry) bool {
-			m := setMember(e)
+		s.big().All(func(m []byte) bool {
 			ks.YieldPoint(len(m))
 			return f(m)
 		})
@@ -210,79 +209,49 @@ func (s *Set) Random(f func(m []byte)) {
 	case KindSetCompact:
 		f(elemBytes(compact.Get(b, compact.Index(b, int(rnd()%uint64(compact.Len(b))))), buf))
 	default:
-		f(setMember(s.big().d.Random(rnd)))
+		f(s.big().Random(rnd))
 	}
 }
 
 // Scan calls f for the members of one step of SSCAN and returns the next cursor; a small set is one step.
-func (s *Set) Scan(cursor uint64, f func(m []byte)) uint64 {
-	if s.e == nil {
-		return 0
+func (s *Set) Scan(cursor uint64, f func(m []byte)) uint64 { return s.ScanCount(cursor, scanCount, f) }
+
+// ScanCount is Scan for a caller that wants about count members. It may get fewer.
+func (s *Set) ScanCount(cursor uint64, count int, f func(m []byte)) uint64 {
+	if !s.isInline() {
+		return s.big().Scan(tableCursor(cursor), f)
 	}
-	if entryKind(s.e) != KindSetBig {
-		s.Each(func(m []byte) bool { f(m); return true })
-		return 0
-	}
-	return s.big().d.Scan(cursor, func(e dict.Entry) { f(setMember(e)) })
+	step := s.scanStep(cursor, count)
+	s.Each(func(m []byte) bool {
+		if step.has(m) {
+			f(m)
+		}
+		return true
+	})
+	return step.next()
 }
 
-// bigSet is a set in a dict. Its entries: member length u32, member. Row value: empty.
-type bigSet struct {
-	d    *dict.Dict
-	used int64
-}
+// bigSet is a set in pages. Row value: empty.
+type bigSet struct{ paged.Set }
 
-const setMemberOffset = 4
+func newBigSet() *bigSet { return &bigSet{} }
 
-func newBigSet() *bigSet { return &bigSet{d: dict.New(setMemberOffset)} }
+func (s *bigSet) validRow([]byte) error { return nil }
+func (s *bigSet) stage(m, _ []byte)     { s.Stage(m) }
 
-func setMember(e dict.Entry) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(e, setMemberOffset)), int(*word(e, 0)))
-}
-
-func setBlock(member int) int64 { return int64(sizeClass(setMemberOffset + member)) }
-
-func newSetMember(m []byte) dict.Entry {
-	b := make([]byte, setBlock(len(m)))
-	binary.LittleEndian.PutUint32(b, uint32(len(m)))
-	copy(b[setMemberOffset:], m)
-	return dict.Entry(unsafe.Pointer(unsafe.SliceData(b)))
-}
-
-func (s *bigSet) add(m []byte) {
-	s.d.Insert(newSetMember(m))
-	s.used += setBlock(len(m))
-}
-
-func (s *bigSet) newBlock(m, _ []byte) (dict.Entry, error) { return newSetMember(m), nil }
-
-func (s *bigSet) fill(blocks []dict.Entry) {
-	s.d.Reserve(len(blocks))
-	s.d.InsertAll(blocks)
-	for _, e := range blocks {
-		s.used += setBlock(len(setMember(e)))
-	}
-}
-
-func (s *bigSet) element(dst, m []byte) ([]byte, bool) { return dst, s.d.Find(m) != nil }
+func (s *bigSet) element(dst, m []byte) ([]byte, bool) { return dst, s.Has(m) }
 
 func (s *bigSet) putElement(m, _ []byte) error {
-	if s.d.Find(m) == nil {
-		s.add(m)
-	}
+	s.Add(m)
 	return nil
 }
 
-func (s *bigSet) dropElement(m []byte) {
-	if s.d.Delete(m) != nil {
-		s.used -= setBlock(len(m))
-	}
-}
+func (s *bigSet) dropElement(m []byte) { s.Delete(m) }
 
 func (s *bigSet) elements(f func(m, val []byte) bool) {
-	s.d.All(func(e dict.Entry) bool { return f(setMember(e), nil) })
+	s.All(func(m []byte) bool { return f(m, nil) })
 }
 
-func (s *bigSet) length() int          { return s.d.Len() }
-func (s *bigSet) memory() int64        { return s.used + int64(s.d.MemUsage()) + 48 }
+func (s *bigSet) length() int          { return s.Len() }
+func (s *bigSet) memory() int64        { return int64(s.MemUsage()) }
 func (s *bigSet) mustNotBeEmpty() bool { return true }

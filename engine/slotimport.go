@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 var errBadRecord = errors.New("malformed record")
@@ -106,6 +107,8 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 	access, err := im.header(r, h, flags)
 	if err == nil && h.kind == kindModule {
 		err = im.ks.RequireLocalFormat(inlineFormat(h.value))
+	} else if err == nil && (h.kind == kindHashTimed || h.kind.Type().Keyed() && h.flags&flagOutgrown != 0) {
+		err = im.ks.RequireLocalFormat(storeformat.V10)
 	}
 	switch {
 	case err != nil:

@@ -262,6 +262,8 @@ func (ks *Keyspace) unpark() {
 		}
 		if e != nil && entryKind(e).big() {
 			ks.retime(entryObject(e))
+		} else if e != nil {
+			db.timedHashes.update(e)
 		}
 	}
 	ks.shard.parked = nil
@@ -274,6 +276,9 @@ func (db *DB) park(e entry) {
 	ks.shard.parked = append(ks.shard.parked, parkedKey{db.id, bytes.Clone(entryKey(e))})
 	if entryHas(e, flagTTL) {
 		db.heap(e).change(entryHeapIndex(e), timerOf(e), Never)
+	}
+	if entryKind(e) == kindHashTimed && firstExpiry(entryValue(e)) != 0 {
+		db.timedHashes.schedule(e, Never)
 	}
 	if entryKind(e) == KindHashBig {
 		if t := (hashTimer{ks.objects.at(entryObject(e)).v.(*bigHash)}); t.h.timer > 0 {

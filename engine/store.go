@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/decimal"
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/intset"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/zset"
@@ -27,15 +26,13 @@ func (db *DB) StoreSet(key []byte, n int, member func(i int) []byte) Set {
 		return s
 	}
 	big, bytes := newBigSet(), 0
-	big.d.Reserve(n)
-	var batch [64]dict.Entry
+	big.Reserve(n)
 	for i := range n {
 		m := member(i)
 		db.ks.YieldPoint(len(m))
 		bytes += len(m)
-		batch[i%len(batch)] = newSetMember(m)
-		if filled := i%len(batch) + 1; filled == len(batch) || i == n-1 {
-			big.fill(batch[:filled])
+		if big.Stage(m); endsBatch(i, n) {
+			big.Index()
 		}
 	}
 	s.setObject(KindSetBig, big, bytes)
@@ -91,7 +88,7 @@ func (db *DB) StoreZSet(key []byte, n int, member func(i int) ([]byte, float64))
 		bytes += len(m) + 8
 		b.Add(m, score)
 	}
-	z.setObject(KindZSetBig, &bigZSet{z: b.Finish()}, bytes)
+	z.setObject(KindZSetBig, &bigZSet{z: *b.Finish()}, bytes)
 	return z
 }
 

@@ -64,7 +64,7 @@ func TestStoreEqualsAdding(t *testing.T) {
 		var sumA, sumB ValueSum
 		db.ValueDigest(grown, &sumA)
 		db.ValueDigest(stored, &sumB)
-		if entryKind(a) != entryKind(b) || sumA != sumB || !entryKind(a).big() && !bytes.Equal(entryValue(a), entryValue(b)) {
+		if reportedKind(a) != reportedKind(b) || sumA != sumB || !reportedKind(a).big() && !bytes.Equal(entryValue(a), entryValue(b)) {
 			t.Fatalf("round %d: kinds %d and %d, or the values, differ for %q with %+v", round, entryKind(a), entryKind(b), items, *l)
 		}
 		if round%3 == 0 {

@@ -140,6 +140,8 @@ func (db *DB) reuse(e entry, kind Kind, vlen int, expire int64) entry {
 	e = db.change(e)
 	if entryKind(e) == kindLongString {
 		db.ks.dropString(entryObject(e))
+	} else if entryKind(e) == kindHashTimed { // the place of its trailer depends on its length
+		e = db.resize(e, kind, 0, 0)
 	}
 	*entryMeta(e) &^= flagGrown
 	if expire != KeepTTL && expire != entryExpire(e) {

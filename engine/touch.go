@@ -45,6 +45,7 @@ type touch struct {
 	obj     uint32 // object index
 	expiry  bool   // entry of a big module value: only its expiry changes
 	encoded bool   // Prepare has dealt with its row
+	relaid  bool   // entry: only its layout changes, see repack.go
 	patched bool   // entry: see patch.go
 	id      uint64 // object id; swap: id of the other database
 	name    span   // key, element or row name
@@ -449,7 +450,7 @@ func (ks *Keyspace) record(t touch) {
 	if ks.observer != nil {
 		ks.observe(&t, false)
 	}
-	if ks.access.LRM {
+	if ks.access.LRM && !t.relaid {
 		ks.access.modified(ks, &t)
 	}
 	if ks.Planted != nil {

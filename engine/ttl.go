@@ -5,7 +5,6 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine/chunked"
-	"github.com/evald/evald/engine/dict"
 )
 
 // timed is an item of a timeHeap. It keeps its own index in the heap, so that changing or removing a time
@@ -185,14 +184,8 @@ func (ks *Keyspace) StaleShare() float64 {
 	return float64(stale) / float64(max(total, 1))
 }
 
-// fieldTimer is a field of a hash with an expiry. It keeps its index in its block.
-type fieldTimer struct{ e dict.Entry }
-
-func (t fieldTimer) index() int     { return hashFieldIndex(t.e) }
-func (t fieldTimer) setIndex(i int) { setHashFieldIndex(t.e, i) }
-
-// hashTimer is a hash with expiring fields. Its time is the earliest expiry of a field.
+// hashTimer is a big hash with expiring fields. Its time is the earliest expiry of a field.
 type hashTimer struct{ h *bigHash }
 
-func (t hashTimer) index() int     { return t.h.timer - 1 }
-func (t hashTimer) setIndex(i int) { t.h.timer = i + 1 }
+func (t hashTimer) index() int     { return int(t.h.timer) - 1 }
+func (t hashTimer) setIndex(i int) { t.h.timer = int32(i + 1) }

@@ -82,6 +82,7 @@ func (v *value) setInline(k Kind, b []byte) {
 	ks := v.db.ks
 	if v.e != nil && unsafe.SliceData(b) == unsafe.SliceData(entryValue(v.e)) { // edited in place
 		v.e, v.touched = v.db.resize(v.e, k, len(b), len(b)), true
+		v.db.timedHashes.update(v.e)
 		return
 	}
 	if cap(b) > cap(ks.scratch) && cap(b) <= maxScratch {
@@ -94,6 +95,7 @@ func (v *value) setInline(k Kind, b []byte) {
 	}
 	v.touched = true
 	copy(entryValue(v.e), b)
+	v.db.timedHashes.update(v.e)
 }
 
 const maxScratch = 1 << 20
@@ -132,6 +134,7 @@ func (v *value) promote(k Kind, o object) {
 		db.Notify(EventNew, "new", v.key)
 	} else {
 		v.e = db.resize(db.change(v.e), k, 4, 0)
+		*entryMeta(v.e) &^= flagOutgrown
 		binary.LittleEndian.PutUint32(entryValue(v.e), i)
 		db.named(v.e)
 	}
@@ -170,6 +173,8 @@ func (v *value) Len() int {
 	switch k := entryKind(v.e); k {
 	case KindHashCompact, KindZSetCompact:
 		return compact.Len(v.inline()) / 2
+	case kindHashTimed:
+		return compact.Len(v.inline()) / 3
 	case KindSetCompact, KindListCompact:
 		return compact.Len(v.inline())
 	case KindSetInts:

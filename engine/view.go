@@ -8,7 +8,6 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine/compact"
-	"github.com/evald/evald/engine/dict"
 )
 
 // ViewSet is a set of views. Views that share a bit only cause needless waits.
@@ -119,7 +118,7 @@ func (ks *Keyspace) observe(t *touch, undo bool) {
 	first := uint8(ks.dbs[0].id)
 	switch t.kind {
 	case touchEntry, touchModified:
-		if t.db != first {
+		if t.db != first || t.relaid {
 			return
 		}
 		key, kept := ks.span(t.name), ViewSet(0)
@@ -197,16 +196,12 @@ func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
 		}
 	}
 	expires(entryExpire(e))
-	if entryKind(e) == KindHashBig {
-		for _, field := range db.ks.objects.at(entryObject(e)).v.(*bigHash).times.items.All {
-			expires(field.when)
-			if !p.Lapsed { // the heap's first item is the earliest
-				break
-			}
-		}
-	}
 	if entryKind(e).Type() == TypeHash {
 		p.Hash = Hash{value{db: db, key: key, e: e}}
+		p.Hash.expiries(func(at int64) bool {
+			expires(at)
+			return p.Lapsed // the first is the earliest
+		})
 	} else if m := db.moduleAt(key, e); m.checkType(moduleType) == nil {
 		p.Module = m
 	}
@@ -227,9 +222,8 @@ func (db *DB) PeekCopy(key []byte, moduleType string, at int64, limit int) (p Pe
 	if v.e == nil {
 		return Peeked{}, 0, limit >= 0
 	}
-	var o object
 	if size = entrySize(v.e); entryKind(v.e).big() {
-		_, o = v.object()
+		_, o := v.object()
 		size += int(o.memory())
 	}
 	switch {
@@ -239,11 +233,11 @@ func (db *DB) PeekCopy(key []byte, moduleType string, at int64, limit int) (p Pe
 		return Peeked{Module: *p.Module.Clone()}, size, true
 	}
 	fields := v.inline()
-	if o != nil {
+	if entryKind(v.e) != KindHashCompact {
 		fields = nil
-		o.(*bigHash).d.All(func(e dict.Entry) bool {
-			if !fieldExpires(e) || fieldExpire(e) >= at {
-				fields = compact.Append(compact.Append(fields, hashField(e)), hashValue(e))
+		p.Hash.all(func(field, val []byte, expiry int64) bool {
+			if expiry == 0 || expiry >= at {
+				fields = compact.Append(compact.Append(fields, field), val)
 			}
 			return true
 		})

@@ -7,7 +7,6 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/compact"
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/zset"
 )
 
@@ -33,7 +32,7 @@ func (z *ZSet) small() bool { return z.e == nil || entryKind(z.e) == KindZSetCom
 
 func (z *ZSet) big() *zset.ZSet {
 	_, o := z.object()
-	return o.(*bigZSet).z
+	return &o.(*bigZSet).z
 }
 
 func elemScore(e compact.Elem) float64 {
@@ -75,12 +74,13 @@ func (z *ZSet) Put(member []byte, score, old float64, existed bool) {
 		if existed && old == score && math.Signbit(old) == math.Signbit(score) {
 			return
 		}
-		l := &z.db.ks.Limits
-		if existed || z.Len() < l.ZSetMaxListpackEntries && len(member) <= l.ZSetMaxListpackValue {
-			if score == 0 {
+		ks, n := z.db.ks, z.Len()+1
+		outgrown := z.outgrown() || !existed && !z.StaysSmall(n, len(member))
+		if existed || !outgrown || ks.fitsMedium(n, ks.Limits.ZSetMaxListpackEntries, z.size()+len(member)+compact.MaxOverhead) {
+			if score == 0 && !outgrown {
 				score = 0 // the small encoding of Redis keeps no sign of zero
 			}
-			z.setCompact(member, score, existed)
+			z.setCompact(member, score, existed, outgrown)
 			return
 		}
 		z.convert()
@@ -121,7 +121,7 @@ func (z *ZSet) Fill(members [][]byte, scores []float64) {
 }
 
 // setCompact puts the pair at its place in the small encoding.
-func (z *ZSet) setCompact(member []byte, score float64, existed bool) {
+func (z *ZSet) setCompact(member []byte, score float64, existed, outgrown bool) {
 	b := z.editInPlace(member)
 	if existed {
 		b = compact.Delete(b, compact.Find(b, compact.First(b), member, 1), 2)
@@ -129,19 +129,19 @@ func (z *ZSet) setCompact(member []byte, score float64, existed bool) {
 	var mb [32]byte
 	last := compact.Last(b)
 	if last < 0 || pairBelow(b, compact.Prev(b, last), last, member, score, mb[:]) {
-		z.setInline(KindZSetCompact, compact.AppendFloat(compact.Append(b, member), score))
+		z.setMedium(KindZSetCompact, compact.AppendFloat(compact.Append(b, member), score), outgrown)
 		return
 	}
 	for off := compact.First(b); off >= 0; {
 		at := compact.Next(b, off)
 		if !pairBelow(b, off, at, member, score, mb[:]) {
 			b = compact.InsertBefore(b, off, member)
-			z.setInline(KindZSetCompact, compact.InsertFloatBefore(b, compact.Next(b, off), score))
+			z.setMedium(KindZSetCompact, compact.InsertFloatBefore(b, compact.Next(b, off), score), outgrown)
 			return
 		}
 		off = compact.Next(b, at)
 	}
-	z.setInline(KindZSetCompact, compact.AppendFloat(compact.Append(b, member), score))
+	z.setMedium(KindZSetCompact, compact.AppendFloat(compact.Append(b, member), score), outgrown)
 }
 
 // scoreBelow reports whether the score at off is below the given one. It returns true if off is negative:
@@ -158,7 +158,8 @@ func pairBelow(b []byte, off, at int, member []byte, score float64, scratch []by
 
 func (z *ZSet) convert() {
 	big := newBigZSet()
-	z.Walk(0, z.Len(), false, func(m []byte, s float64) bool { big.z.Set(m, s); return true })
+	z.Walk(0, z.Len(), false, func(m []byte, s float64) bool { big.z.Stage(m, s); return true })
+	big.z.Index()
 	z.promote(KindZSetBig, big)
 }
 
@@ -340,25 +341,33 @@ func (z *ZSet) CountBelowLex(member []byte, orEqual bool) int {
 
 // Scan calls f for the members of one step of ZSCAN and returns the next cursor; a small set is one step.
 func (z *ZSet) Scan(cursor uint64, f func(member []byte, score float64)) uint64 {
-	if z.e == nil {
-		return 0
+	return z.ScanCount(cursor, scanCount, f)
+}
+
+// ScanCount is Scan for a caller that wants about count members. It may get fewer.
+func (z *ZSet) ScanCount(cursor uint64, count int, f func(member []byte, score float64)) uint64 {
+	if !z.small() {
+		return z.big().Scan(tableCursor(cursor), f)
 	}
-	if z.small() {
-		z.walkCompact(0, z.Len(), false, func(m []byte, s float64) bool { f(m, s); return true })
-		return 0
-	}
-	return z.big().Scan(cursor, f)
+	step := z.scanStep(cursor, count)
+	z.Walk(0, z.Len(), false, func(m []byte, s float64) bool {
+		if step.has(m) {
+			f(m, s)
+		}
+		return true
+	})
+	return step.next()
 }
 
 // RandomRank returns a random rank; the set must not be empty.
 func (z *ZSet) RandomRank() int { return int(z.db.ks.random() % uint64(z.Len())) }
 
-// bigZSet is a sorted set in a dict and a B+tree. Row value: the score's bits, 8 bytes.
+// bigZSet is a sorted set in pages. Row value: the score's bits, 8 bytes.
 type bigZSet struct {
-	z *zset.ZSet
+	z zset.ZSet
 }
 
-func newBigZSet() *bigZSet { return &bigZSet{z: zset.New()} }
+func newBigZSet() *bigZSet { return &bigZSet{} }
 
 var errBadScore = errors.New("bad score")
 
@@ -378,15 +387,18 @@ func (z *bigZSet) putElement(member, val []byte) error {
 	return err
 }
 
-func (z *bigZSet) newBlock(member, val []byte) (dict.Entry, error) {
-	s, err := rowScore(val)
-	if err != nil {
-		return nil, err
-	}
-	return zset.NewEntry(member, s), nil
+func (z *bigZSet) validRow(val []byte) error {
+	_, err := rowScore(val)
+	return err
 }
 
-func (z *bigZSet) fill(blocks []dict.Entry) { z.z.Fill(blocks) }
+func (z *bigZSet) stage(member, val []byte) {
+	s, _ := rowScore(val)
+	z.z.Stage(member, s)
+}
+
+// Index implements bulkObject.
+func (z *bigZSet) Index() { z.z.Index() }
 
 func rowScore(val []byte) (float64, error) {
 	if len(val) != 8 {
@@ -410,5 +422,5 @@ func (z *bigZSet) elements(f func(member, val []byte) bool) {
 }
 
 func (z *bigZSet) length() int          { return z.z.Len() }
-func (z *bigZSet) memory() int64        { return int64(z.z.MemUsage()) + 16 }
+func (z *bigZSet) memory() int64        { return int64(z.z.MemUsage()) }
 func (z *bigZSet) mustNotBeEmpty() bool { return true }

@@ -108,6 +108,19 @@ func TestPatchOutlivesAFlush(t *testing.T) {
 	r.check()
 }
 
+// The row's flags change together with the field.
+func TestPatchOfAHashThatOutgrowsItsEncoding(t *testing.T) {
+	r := newPatchRun(t, 1)
+	r.encodePatch()
+	r.commit()
+	r.ks.Begin(true)
+	r.set([]byte("0"), 65)
+	r.ks.End()
+	r.encode()
+	r.commit()
+	r.check()
+}
+
 func TestPatchNeedsACurrentBase(t *testing.T) {
 	r := newPatchRun(t, 1)
 	r.encodePatch()

@@ -131,10 +131,15 @@ type converter struct {
 	ownUnit func(f func()) (ok bool)
 }
 
-// allowed reports whether this node may write on its own account now.
+// mayStore reports whether this node may store rows on its own account now.
+func (c *converter) mayStore() bool {
+	return c.member.leads && c.member.handover == nil && !c.env.Loading && c.env.RefuseWrites == nil && c.paused.until == 0 &&
+		!c.ending.stopped && !c.ending.leaving && !c.shards.Moving()
+}
+
+// allowed reports whether it may also change values.
 func (c *converter) allowed() bool {
-	return c.member.leads && c.member.handover == nil && !c.env.Loading && !c.ks.Linked() && !c.env.ReadOnlyReplica &&
-		c.env.RefuseWrites == nil && c.paused.until == 0 && !c.ending.stopped && !c.ending.leaving && !c.shards.Moving() &&
+	return c.mayStore() && !c.ks.Linked() && !c.env.ReadOnlyReplica &&
 		(c.config.MaxMemory == 0 || c.memory.used() <= int64(c.config.MaxMemory))
 }
 

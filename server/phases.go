@@ -45,6 +45,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: func() { s.memory.evict(); s.memory.timeExcess(s.clock.Uptime) }},
 		{in: ordinary, step: s.keyScan.step, deadline: func() int64 { return dueIf(s.keyScan.current != nil) }},
 		{in: ordinary, step: s.converter.step, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converter.due()) }},
+		s.repacker.phase(),
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 		s.live.phase(),

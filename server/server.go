@@ -98,6 +98,7 @@ type Server struct {
 	callbacks callbackHost
 	upkeep    upkeep
 	converter converter
+	repacker  repacker
 
 	hub      hub // channels and who listens to them
 	live     liveQueries

@@ -169,6 +169,12 @@ func AppendFloat(b []byte, f float64) []byte { it := floatItem(f); return splice
 // InsertBefore adds s before the element at off; -1 or len(b) means at the end.
 func InsertBefore(b []byte, off int, s []byte) []byte { it := itemOf(s); return splice(b, off, 0, &it) }
 
+// InsertIntBefore is InsertBefore for an integer.
+func InsertIntBefore(b []byte, off int, v int64) []byte {
+	it := intItem(v)
+	return splice(b, off, 0, &it)
+}
+
 // InsertFloatBefore is InsertBefore for a float.
 func InsertFloatBefore(b []byte, off int, f float64) []byte {
 	it := floatItem(f)

@@ -2,14 +2,6 @@ package compact
 
 // Names of earlier releases.
 
-// InsertIntBefore is InsertBefore for an integer.
-//
-// Deprecated: use InsertBefore.
-func InsertIntBefore(b []byte, off int, v int64) []byte {
-	it := intItem(v)
-	return splice(b, off, 0, &it)
-}
-
 // ReplaceInt is Replace for an integer.
 //
 // Deprecated: use Replace.

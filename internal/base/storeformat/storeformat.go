@@ -15,9 +15,11 @@ const (
 	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams, the names of scripts,
 	// Roaring bitmaps, and the owners of functions.
 	V9 = 9
+	// V10 is the format of 0.7.0. It stores a medium hash, set or sorted set as one row, with the expiries of its fields.
+	V10 = 10
 
 	// Current is the format that this program writes, and the newest that it reads.
-	Current = V9
+	Current = V10
 )
 
 // Row is the key of the row that has a store's format, as one byte.

@@ -25,7 +25,9 @@ func (w *Workload) hash(db *engine.DB, key []byte) {
 			h.Update(field, w.text())
 			changed = true
 		default:
-			h.Set(field, w.text())
+			if h.Set(field, w.text()); w.rng.IntN(4) == 0 {
+				h.SetExpire(field, w.fieldExpiry())
+			}
 			changed = true
 		}
 	}

@@ -24,11 +24,11 @@ func New(seed uint64) *engine.Keyspace {
 	return ks
 }
 
-// LowLimits makes values change often between the small and the big encodings.
+// LowLimits makes values change often between the small, medium and big layouts.
 func LowLimits(l *engine.Limits) {
-	l.HashMaxListpackEntries, l.HashMaxListpackValue = 4, 16
-	l.SetMaxIntsetEntries, l.SetMaxListpackEntries, l.SetMaxListpackValue = 4, 6, 16
-	l.ZSetMaxListpackEntries, l.ZSetMaxListpackValue = 4, 16
+	l.HashMaxListpackEntries, l.HashMaxListpackValue = 2, 16
+	l.SetMaxIntsetEntries, l.SetMaxListpackEntries, l.SetMaxListpackValue = 2, 3, 16
+	l.ZSetMaxListpackEntries, l.ZSetMaxListpackValue = 2, 16
 	l.ListMaxListpackSize = 4
 	l.StreamNodeMaxEntries = 4
 }
