@@ -1,6 +1,6 @@
 package zset
 
-// A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it fills the table as it
+// A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it checks the order as it
 // goes, which leaves less work for the end.
 type Builder struct {
 	z     *ZSet
@@ -16,16 +16,12 @@ func NewBuilder(n int) *Builder {
 
 // Add adds a member that was not added before.
 func (b *Builder) Add(member []byte, score float64) {
-	const batch = 1024
 	z := b.z
 	if n := len(z.staged); n > 0 && !b.mixed {
 		last, order := z.staged[n-1], orderOf(score)
 		b.mixed = last.order > order || last.order == order && string(z.tree.members.Member(last.e)) > string(member)
 	}
 	z.Stage(member, score)
-	if len(z.staged)%batch == 0 {
-		z.tree.members.Index()
-	}
 }
 
 // Finish returns the set. The builder must not be used afterwards.

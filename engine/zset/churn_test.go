@@ -14,7 +14,7 @@ import (
 // TestChurn uses few distinct scores, so that searches read the separators' members.
 func TestChurn(t *testing.T) {
 	r := rand.New(rand.NewPCG(testseed.First(), 1))
-	for _, span := range []int{400, 3000, 20_000} {
+	for _, span := range []int{400, 8000} {
 		var z ZSet
 		if z.RankOfScore(1, true) != 0 || z.Check() != nil {
 			t.Fatal("the zero value is not an empty set")

@@ -4,7 +4,7 @@
 // to the records in order of (score, member bytes). Leaves hold up to 63 (score, reference) pairs in 1 KB
 // and are linked both ways; inner nodes hold up to 31 kids with the number of elements below each, so that
 // rank to member and member to rank are both O(log n). Records and nodes lie in pages without pointers.
-// About 53 bytes for each member of 10 bytes, everything included.
+// About 52 bytes for each member of 10 bytes, everything included.
 //
 // Scores order as numbers (-0 equals 0), equal scores by bytes.Compare of the members. A NaN score panics:
 // the caller must refuse it with an error.

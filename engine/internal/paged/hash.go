@@ -86,6 +86,10 @@ func (h *Hash) Set(field, val []byte, at int64) (created bool) {
 		h.insert(hash, h.addField(field, val, at, 0, false))
 		return true
 	}
+	if oldVal, oldAt := readBody(body); len(oldVal) == len(val) && oldAt == at {
+		copy(oldVal, val)
+		return false
+	}
 	old, padding := b.ref(slot), 0
 	if expires(body) == (at != 0) {
 		if body := h.refit(old, body, unpaddedSize(val, at)); body != nil {

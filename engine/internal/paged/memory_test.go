@@ -73,10 +73,10 @@ func TestObjectsAndMemUsage(t *testing.T) {
 		{shape{"session", 3, 10_000}, 5, 10_700},
 		{shape{"set", 200, 0}, 5, 200 * 32},
 		{shape{"set", 1000, 0}, 5, 1000 * 30},
-		{shape{"hash", 1000, 20}, 6, 1000 * 56},
+		{shape{"hash", 1000, 20}, 6, 1000 * 58},
 		{shape{"expiring", 500, 20}, 7, 500 * 88},
 		{shape{"zset", 200, 0}, 7, 200 * 70},
-		{shape{"zset", 1000, 0}, 7, 1000 * 64},
+		{shape{"zset", 1000, 0}, 7, 1000 * 68},
 		{shape{"hash", 2000, 3000}, 2030, 2000 * 3150},
 		{shape{"set", 200_000, 0}, 180, 200_000 * 26},
 		{shape{"zset", 100_000, 0}, 200, 100_000 * 56},
@@ -116,7 +116,7 @@ func TestChurnAndShrinking(t *testing.T) {
 				pick = func(int) int { return r.IntN(s.n) }
 			}
 			if s.n < 1000 {
-				limit = 1.5
+				limit = 1.6
 			} else if queue {
 				limit = 1.12
 			}

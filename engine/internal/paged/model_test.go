@@ -180,6 +180,28 @@ func TestWritesAndPanicsWithinAll(t *testing.T) {
 	})
 }
 
+func TestBulkLoad(t *testing.T) {
+	const n = 5000
+	for _, c := range []struct{ reserve, batch int }{{0, n}, {n, n}, {n, 256}, {n / 3, 1000}} {
+		var h Hash
+		var s Set
+		m := map[string]value{}
+		h.Reserve(c.reserve)
+		s.Reserve(c.reserve)
+		for i := range n {
+			v := value{fmt.Sprint(i), int64(i % 100)}
+			m[string(name(i))] = v
+			h.Stage(name(i), []byte(v.val), v.at)
+			s.Stage(name(i))
+			if (i+1)%c.batch == 0 || i == n-1 {
+				h.Index()
+				s.Index()
+			}
+		}
+		same(t, &h, &s, m)
+	}
+}
+
 func TestRandomIsFair(t *testing.T) {
 	const n, each = 300, 1000
 	var s Set

@@ -26,8 +26,10 @@ func writeScore(body []byte, s float64) { binary.LittleEndian.PutUint64(body, ma
 
 // Member returns the member of a record.
 func (s *Scores) Member(r Ref) []byte {
-	member, _ := s.record(r)
-	return member
+	b := s.from(r)
+	v, w := uvarint(b)
+	end := w + v>>1
+	return b[w:end:end]
 }
 
 // Score returns the score of a record.
@@ -80,9 +82,11 @@ func (s *Scores) Free(r Ref) int { return s.free(r) }
 
 // Compact takes a step of compaction, if one is due.
 func (s *Scores) Compact(freed int, o Order) {
-	s.order = o
-	s.compact(freed, s)
-	s.order = nil
+	if s.compactionDue() {
+		s.order = o
+		s.compact(freed, s)
+		s.order = nil
+	}
 }
 
 func (s *Scores) moved(from, to Ref, sweeping bool) {

@@ -64,6 +64,9 @@ func (s *store) from(r Ref) []byte { return s.pages.At(r.page()).b[r.offset():] 
 
 // uvarint is binary.Uvarint for trusted input, small enough to be inlined.
 func uvarint(b []byte) (v, width int) {
+	if b[0] < 0x80 {
+		return int(b[0]), 1
+	}
 	for b[width] >= 0x80 {
 		v |= int(b[width]&0x7f) << (7 * width & 63)
 		width++
@@ -108,15 +111,19 @@ func (s *store) alloc(n int, bulk bool) (Ref, []byte) {
 		p.b, p.dead = p.b[:n], ownPage
 		return makeRef(id, 0), p.b
 	}
-	p := s.tailFor(n)
-	offset := len(p.b)
-	if offset+n > cap(p.b) {
+	var p *page
+	if s.tail != 0 {
+		p = s.pages.At(s.tail - 1)
+	}
+	if p == nil || len(p.b)+n > cap(p.b) {
+		p = s.tailFor(n)
 		extra := s.headroom()
 		if bulk {
 			extra = max(2*s.shared, s.mem/2)
 		}
-		s.realloc(p, min(offset+n+extra, pageBytes))
+		s.realloc(p, min(len(p.b)+n+extra, pageBytes))
 	}
+	offset := len(p.b)
 	p.b = p.b[:offset+n]
 	s.shared += n
 	return makeRef(s.tail-1, offset), p.b[offset:]

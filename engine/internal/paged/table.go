@@ -138,12 +138,14 @@ func (t *table) prefetch(refs []Ref) (sum int) {
 //
 //go:noinline
 func (t *table) hashGroup(refs []Ref, hashes *[group]uint64) (sum uint64) {
+	var heads [group]*bucket
 	for i, r := range refs {
 		name, _ := t.record(r)
 		hashes[i] = t.hash(name)
+		heads[i] = t.buckets.At(t.home(hashes[i]))
 	}
-	for _, hash := range hashes[:len(refs)] {
-		sum += t.buckets.At(t.home(hash)).tags
+	for _, b := range heads[:len(refs)] {
+		sum += b.tags
 	}
 	return sum
 }
@@ -168,23 +170,22 @@ func (t *table) Reserve(n int) {
 	}
 }
 
-// stage notes a new record for Index.
+// stage notes a new record for Index. If Reserve has made space, it links each group while its records are in the CPU cache.
 func (t *table) stage(r Ref) {
 	if t.staged == nil {
-		t.staged = new(make([]Ref, 0, min(256, slots+maxLoad*t.buckets.Len())))
+		t.staged = new(make([]Ref, 0, group))
 	}
-	if n := len(*t.staged); n == cap(*t.staged) {
+	switch n := len(*t.staged); {
+	case n < cap(*t.staged):
+	case t.used+n <= maxLoad*t.buckets.Len():
+		t.linkStaged()
+	default:
 		*t.staged = slices.Grow(*t.staged, n)
 	}
 	*t.staged = append(*t.staged, r)
 }
 
-// Index enters the staged elements into the table. Between Stage and Index, only Stage, Reserve and MemUsage may be called.
-func (t *table) Index() {
-	if t.staged == nil {
-		return
-	}
-	t.Reserve(t.used + len(*t.staged))
+func (t *table) linkStaged() {
 	var hashes [group]uint64
 	for refs := range slices.Chunk(*t.staged, group) {
 		t.hashGroup(refs, &hashes)
@@ -193,6 +194,16 @@ func (t *table) Index() {
 		}
 	}
 	t.used += len(*t.staged)
+	*t.staged = (*t.staged)[:0]
+}
+
+// Index enters the staged elements into the table. Between Stage and Index, only Stage, Reserve and MemUsage may be called.
+func (t *table) Index() {
+	if t.staged == nil {
+		return
+	}
+	t.Reserve(t.used + len(*t.staged))
+	t.linkStaged()
 	t.staged = nil
 	t.trim()
 }
