@@ -60,7 +60,8 @@ func (l *List) room(elem []byte) {
 
 func (l *List) convert() {
 	big := newBigList()
-	l.Walk(0, l.Len(), false, func(b []byte) bool { big.l.PushTail(b, noChanges); big.changed(); return true })
+	l.Walk(0, l.Len(), false, func(b []byte) bool { big.l.PushTail(b, noChanges); return true })
+	big.changed()
 	l.promote(KindListBig, big)
 }
 
@@ -340,9 +341,8 @@ func (l *List) Matches(elem []byte, from, n int, reverse bool, f func(i int) boo
 // bigList is a list in chunks. The sub-key of an element is its position: 8 bytes that sort like the
 // position. The row value is the element.
 type bigList struct {
-	l       *list.List
-	used    int64 // bytes when last counted
-	changes int   // changes left until the next count
+	l    *list.List
+	used int64 // bytes when last counted
 
 	record list.Changes // recordChange as a function value, made once
 	owner  value        // the opened key, while a command changes the list
@@ -357,15 +357,13 @@ func newBigList() *bigList {
 	return l
 }
 
-// changed must be called after every change. Counting the bytes walks all chunks, so changed counts only once
-// in as many changes as there are chunks. Until then the count lacks at most the bytes of one change per chunk.
-func (l *bigList) changed() {
-	if l.changes--; l.changes <= 0 {
-		l.recount()
-	}
-}
+// bigListBytes is the memory of a bigList and its function value.
+const bigListBytes = 128
 
-func (l *bigList) recount() { l.used, l.changes = int64(l.l.MemUsage())+16, l.l.Chunks() }
+// changed must follow every change.
+func (l *bigList) changed() { l.recount() }
+
+func (l *bigList) recount() { l.used = int64(l.l.MemUsage()) + bigListBytes }
 
 // posBits maps positions to integers whose big-endian bytes sort like them.
 func posBits(pos int64) uint64 { return uint64(pos) ^ 1<<63 }

@@ -14,6 +14,7 @@ func (l *List) Clone(progress func(bytes int)) *List {
 		to := &chunk{base: from.base, step: from.step}
 		c.pushBack(to)
 		to.pack, to.positions = append(make([]byte, 0, cap(from.pack)), from.pack...), slices.Clone(from.positions)
+		c.measure(to)
 		c.n += to.len()
 	}
 	return c
@@ -27,6 +28,8 @@ func (l *List) Load(elem []byte) {
 		return
 	}
 	c := l.tail()
+	c.reserve(elem)
 	c.pack = compact.Append(c.pack, elem)
+	l.measure(c)
 	l.n++
 }

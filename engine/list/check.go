@@ -19,7 +19,7 @@ func (l *List) Check() error {
 			return fmt.Errorf("list: slot %d is wrongly free or used", s)
 		}
 	}
-	total, last := 0, int64(0)
+	total, used, last := 0, 0, int64(0)
 	for s := l.lo; s < l.hi; s++ {
 		c := l.slots[s]
 		n := c.len()
@@ -29,7 +29,7 @@ func (l *List) Check() error {
 		if err := compact.Valid(c.pack); err != nil {
 			return err
 		}
-		if len(c.pack) > chunkCap && n > 1 {
+		if len(c.pack) > maxChunk && n > 1 {
 			return fmt.Errorf("list: chunk of %d elements takes %d bytes", n, len(c.pack))
 		}
 		if c.positions != nil && len(c.positions) != n {
@@ -45,6 +45,10 @@ func (l *List) Check() error {
 			return fmt.Errorf("list: the tree counts %d elements before slot %d, there are %d", l.before(s), s, total)
 		}
 		total += n
+		used += c.memory()
+	}
+	if used != l.used {
+		return fmt.Errorf("list: chunks of %d bytes, counted as %d", used, l.used)
 	}
 	if total != l.n {
 		return fmt.Errorf("list: %d elements, recorded %d", total, l.n)

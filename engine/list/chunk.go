@@ -10,7 +10,11 @@ import (
 )
 
 const (
-	chunkCap = 4096
+	chunkCap    = 4096 // any chunk may grow to this size
+	maxChunk    = 8192 // a chunk that was made for large elements may be filled up to this size
+	minChunk    = 512
+	chunkHeader = 2  // of the pack
+	chunkBytes  = 80 // of the struct
 	// A chunk smaller than chunkSparse is joined with a neighbour if both together take at most chunkMerge.
 	chunkSparse = chunkCap / 4
 	chunkMerge  = chunkCap * 3 / 4
@@ -21,11 +25,29 @@ type chunk struct {
 	// Element i is at positions[i]. If positions is nil, it is at base + i*step.
 	base, step int64
 	positions  []int64
+	counted    int // its part of index.used
 }
 
 func (c *chunk) len() int { return compact.Len(c.pack) }
 
-func (c *chunk) fits(size int) bool { return len(c.pack)+size <= chunkCap }
+func (c *chunk) fits(size int) bool {
+	return len(c.pack)+size <= min(max(cap(c.pack), chunkCap), maxChunk)
+}
+
+func (c *chunk) memory() int { return chunkBytes + cap(c.pack) + 8*cap(c.positions) }
+
+// newPack returns an empty pack of at least size bytes. Its capacity is all that Go allocates for it.
+func newPack(size int) []byte { return slices.Grow([]byte(nil), size) }
+
+// reserve makes room for elem. It doubles the pack, where package compact would copy it for every size class.
+func (c *chunk) reserve(elem []byte) {
+	if cap(c.pack) >= chunkCap {
+		return
+	}
+	if need := max(len(c.pack), chunkHeader) + compact.SizeOf(elem); need > cap(c.pack) {
+		c.pack = append(newPack(max(need, min(2*cap(c.pack), chunkCap))), c.pack...)
+	}
+}
 
 func (c *chunk) pos(i int) int64 {
 	if c.positions != nil {
@@ -53,6 +75,7 @@ func (c *chunk) offset(i int) int {
 func (c *chunk) insert(i int, pos int64, elem []byte) {
 	n := c.len()
 	c.insertPos(i, n, pos)
+	c.reserve(elem)
 	if i == n {
 		c.pack = compact.Append(c.pack, elem)
 	} else {

@@ -39,7 +39,8 @@ func (l *List) PlanCut(n int, front bool) (c Cut) {
 // Detach removes the chunks that PlanCut has just returned.
 func (l *List) Detach(c Cut) {
 	l.n -= c.Len
-	for range c.chunks {
+	for _, detached := range c.chunks {
+		l.used -= detached.counted
 		// A placeholder keeps the detached chunk from being recycled.
 		if c.front {
 			l.slots[l.lo] = new(chunk)

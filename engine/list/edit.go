@@ -24,10 +24,11 @@ func (l *List) replace(s, k, off int, elem []byte) {
 	}
 	size := compact.SizeOf(elem)
 	switch {
-	case len(c.pack)-(end-off)+size <= chunkCap && cap(c.pack) <= chunkCap:
+	case c.fits(size-(end-off)) && (cap(c.pack) <= chunkCap || c.len() > 1):
 		c.pack = compact.Replace(c.pack, off, elem)
 	case c.len() == 1:
 		pos := c.pos(0)
+		l.used -= c.counted
 		*c = *l.chunk(size)
 		c.insert(0, pos, elem)
 	default:
@@ -36,6 +37,7 @@ func (l *List) replace(s, k, off int, elem []byte) {
 		l.count(s, -1)
 		l.place(s, k, pos, elem)
 	}
+	l.measure(c)
 }
 
 // Insert adds elem so that it is at index i, 0 <= i <= Len().
@@ -87,6 +89,8 @@ func (l *List) place(s, k int, pos int64, elem []byte) {
 			right := l.chunk(0)
 			c.split(at, right)
 			s = l.addChunk(s, true, right) - 1
+			l.measure(c)
+			l.measure(right)
 			if k > at {
 				s, k = s+1, k-at
 			}

@@ -16,22 +16,42 @@ type index struct {
 	lo, hi int
 	sums   []int  // sums[i] counts the slots (i - (i & -i))..i-1; sums[0] is not used
 	n      int    // elements
+	used   int    // memory of the chunks in slots
 	spare  *chunk // an empty chunk for reuse, so that a queue at a steady length allocates nothing
 }
 
-// chunk returns an empty chunk with room for at least size bytes of elements.
+const (
+	shortList    = 16  // chunks; in a shorter list, the unused part of a whole chunk would be a large share
+	largeElement = 256 // bytes; larger elements could leave much of chunkCap unused
+)
+
+// chunk returns an empty chunk that fits an element of size bytes.
 func (x *index) chunk(size int) *chunk {
-	const header = 2
-	if c := x.spare; c != nil && header+size <= chunkCap {
+	if c := x.spare; c != nil && c.fits(chunkHeader+size) {
 		x.spare = nil
 		return c
 	}
-	return &chunk{pack: make([]byte, 0, max(chunkCap, header+size)), step: stride}
+	capacity := chunkCap
+	switch {
+	case x.hi-x.lo < shortList:
+		capacity = minChunk
+	case size > largeElement:
+		capacity = maxChunk - (maxChunk-chunkHeader)%size // for a whole number of such elements
+	}
+	return &chunk{pack: newPack(max(capacity, chunkHeader+size)), step: stride}
 }
 
-// recycle keeps a chunk that has left the array for reuse, if it has the usual size.
+// measure updates the count of bytes after a change of c.
+func (x *index) measure(c *chunk) {
+	size := c.memory()
+	x.used += size - c.counted
+	c.counted = size
+}
+
+// recycle takes a chunk that has left the array. It keeps one of a usual size for reuse.
 func (x *index) recycle(c *chunk) {
-	if cap(c.pack) == chunkCap {
+	x.used -= c.counted
+	if c.pack != nil && cap(c.pack) <= maxChunk {
 		*c = chunk{pack: c.pack[:0], step: stride}
 		x.spare = c
 	}
@@ -52,6 +72,7 @@ func (x *index) add(s, delta int) {
 // count records that chunk s has gained delta elements.
 func (x *index) count(s, delta int) {
 	x.n += delta
+	x.measure(x.slots[s])
 	if x.inner(s) {
 		x.add(s, delta)
 	}
@@ -184,6 +205,11 @@ func (x *index) layOut(chunks []*chunk) {
 	x.lo = (size - m) / 2
 	x.hi = x.lo + m
 	copy(x.slots[x.lo:], chunks)
+	x.used = 0
+	for _, c := range chunks {
+		c.counted = 0
+		x.measure(c)
+	}
 	x.sums = make([]int, size+1)
 	for s := x.lo + 1; s < x.hi-1; s++ {
 		x.sums[s+1] = x.slots[s].len()

@@ -1,6 +1,6 @@
 // Package list is the big list: a deque that can also be read, changed and cut anywhere by index.
 //
-// Shape: elements lie in chunks, each one compact sequence of up to 4 KB (or one bigger element). The
+// Shape: elements lie in chunks, each one compact sequence of up to 4 KB (8 KB of large elements, or one bigger element). The
 // chunks are in an array with free places at both ends, and a Fenwick tree over it counts the elements of
 // the inner chunks: pushing and popping is O(1), finding an index O(log n) and a walk inside one chunk.
 //
@@ -70,6 +70,7 @@ func (l *List) PushHead(elem []byte, ch Changes) {
 		l.pushFront(l.chunk(compact.SizeOf(elem)))
 	}
 	l.head().insert(0, pos, elem)
+	l.measure(l.head())
 	l.n++
 }
 
@@ -80,6 +81,7 @@ func (l *List) append(pos int64, elem []byte) {
 	}
 	c := l.tail()
 	c.insert(c.len(), pos, elem)
+	l.measure(c)
 	l.n++
 }
 
@@ -93,6 +95,7 @@ func (l *List) PopHead(dst []byte, ch Changes) ([]byte, bool) {
 	dst = e.AppendTo(dst)
 	ch.changing(c.pos(0), l.bytes(e))
 	c.remove(0, 1)
+	l.measure(c)
 	l.n--
 	if c.len() == 0 {
 		l.dropFront()
@@ -110,6 +113,7 @@ func (l *List) PopTail(dst []byte, ch Changes) ([]byte, bool) {
 	dst = e.AppendTo(dst)
 	ch.changing(c.last(), l.bytes(e))
 	c.remove(c.len()-1, 1)
+	l.measure(c)
 	l.n--
 	if c.len() == 0 {
 		l.dropBack()
@@ -141,14 +145,11 @@ func (l *List) bytes(e compact.Elem) []byte {
 // Chunks returns how many chunks there are.
 func (l *List) Chunks() int { return l.hi - l.lo }
 
-// MemUsage returns the bytes that the list takes. It walks the chunks.
+// MemUsage returns the bytes that the list takes.
 func (l *List) MemUsage() int {
-	total := int(unsafe.Sizeof(*l)) + cap(l.slots)*8 + cap(l.sums)*8
-	for _, c := range l.slots[l.lo:l.hi] {
-		total += int(unsafe.Sizeof(*c)) + cap(c.pack) + cap(c.positions)*8
-	}
+	total := int(unsafe.Sizeof(*l)) + cap(l.slots)*8 + cap(l.sums)*8 + l.used
 	if l.spare != nil {
-		total += int(unsafe.Sizeof(*l.spare)) + cap(l.spare.pack)
+		total += l.spare.memory()
 	}
 	return total
 }

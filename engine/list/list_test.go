@@ -405,3 +405,12 @@ func BenchmarkMillion(b *testing.B) {
 		}
 	})
 }
+
+func BenchmarkJobQueue(b *testing.B) {
+	l, job := New(), make([]byte, 700)
+	for range b.N {
+		if l.PushTail(job, nil); l.Len() > 500 {
+			job, _ = l.PopHead(job[:0], nil)
+		}
+	}
+}

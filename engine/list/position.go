@@ -103,6 +103,7 @@ func (l *List) renumberNear(c *chunk, k int, ch Changes) bool {
 		l.report(c, a, b-a, ch)
 		if c.positions == nil {
 			c.explicit(n)
+			l.measure(c)
 		}
 		window := c.positions[a:b]
 		reportNew(window, low, int64(step), ch)
@@ -156,6 +157,7 @@ func (l *List) spread(from, to int, low, step int64, ch Changes) {
 	}
 	for _, c := range l.slots[from:to] {
 		c.base, c.step, c.positions = low+step, step, nil
+		l.measure(c)
 		low += int64(c.len()) * step
 	}
 }
