@@ -318,6 +318,6 @@ func (b *bigStream) dropElement(sub []byte) {
 }
 func (b *bigStream) elements(f func(sub, val []byte) bool) { b.s.EachRow(f) }
 func (b *bigStream) length() int                           { return b.s.Len() }
-func (b *bigStream) memory() int64                         { return b.s.Memory() + 64 }
+func (b *bigStream) memory() int64                         { return b.s.Memory() + 16 }
 func (b *bigStream) mustNotBeEmpty() bool                  { return false }
 func (b *bigStream) check() error                          { return b.s.Check() }

@@ -14,7 +14,7 @@ func (s *Stream) Check() error {
 	first, prev := ID{}, ID{}
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		bytes += len(n.lp)
+		bytes += cap(n.lp)
 		if i > 0 && !s.nodes[i-1].first.Less(n.first) {
 			return fmt.Errorf("node %d begins at %v, not after %v", i, n.first, s.nodes[i-1].first)
 		}

@@ -4,10 +4,11 @@ import "bytes"
 
 // Clone returns a copy of the stream and its groups. It calls progress with the bytes of each part that it copies.
 func (s *Stream) Clone(progress func(bytes int)) *Stream {
-	c := &Stream{nodes: make([]node, len(s.nodes)), length: s.length, first: s.first, bytes: s.bytes}
+	c := &Stream{nodes: make([]node, len(s.nodes)), length: s.length, first: s.first}
 	for i, n := range s.nodes {
 		progress(len(n.lp))
 		c.nodes[i] = node{first: n.first, lp: bytes.Clone(n.lp)}
+		c.bytes += cap(c.nodes[i].lp)
 	}
 	rest := Stream{meta: s.meta, groups: s.groups, idmp: s.idmp}
 	rest.EachRow(func(key, row []byte) bool {

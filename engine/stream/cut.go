@@ -27,7 +27,7 @@ func (s *Stream) PlanCut(spec TrimSpec, least int) (c Cut) {
 		if !spec.covers(n.lastID(), left-live+1) || overLimit || shortEnough {
 			break
 		}
-		c.Len, c.bytes = c.Len+live, c.bytes+len(n.lp)
+		c.Len, c.bytes = c.Len+live, c.bytes+cap(n.lp)
 	}
 	if c.Len < least {
 		return Cut{}

@@ -12,8 +12,7 @@ func (g *Group) RestoreConsumer(c *Consumer) {
 	if ok || c.PendingCount() != 0 {
 		panic("stream: restored a consumer that exists")
 	}
-	g.consumers = slices.Insert(g.consumers, i, c)
-	g.stream.held += consumerBytes
+	g.insertConsumer(i, c)
 }
 
 // RestoreGroup puts back what DestroyGroup returned.

@@ -39,7 +39,7 @@ func (s *Stream) AddNode(first ID, lp []byte) error {
 	}
 	s.nodes = append(s.nodes, n)
 	s.length += n.live()
-	s.bytes += len(lp)
+	s.bytes += cap(lp)
 	if s.first.IsZero() {
 		s.first = firstLive
 	}

@@ -20,7 +20,9 @@ type Group struct {
 	stream    *Stream // it counts the group's bytes
 	pending   list[delivery]
 	consumers []*Consumer // by name
-	released  int         // pending entries without a consumer
+	numbered  []*Consumer // by number - 1; nil: the number is vacant
+	vacant    []int
+	released  int // pending entries without a consumer
 	idle      *idleIndex
 }
 
@@ -36,10 +38,12 @@ type Consumer struct {
 	ActiveTime int64 // last successful one, ms, -1 for none
 
 	pending list[struct{}]
+	number  int // in its group, from 1
 }
 
+// A delivery has no pointer, so the collector does not scan pending entries.
 type delivery struct {
-	consumer *Consumer
+	consumer int // its number, or 0
 	time     int64
 	count    int64
 }
@@ -118,9 +122,20 @@ func (g *Group) CreateConsumer(name []byte, now int64) (c *Consumer, ok bool) {
 		return g.consumers[i], false
 	}
 	c = &Consumer{Name: string(name), SeenTime: now, ActiveTime: -1}
+	g.insertConsumer(i, c)
+	return c, true
+}
+
+func (g *Group) insertConsumer(i int, c *Consumer) {
+	if last := len(g.vacant) - 1; last >= 0 {
+		c.number, g.vacant = g.vacant[last], g.vacant[:last]
+		g.numbered[c.number-1] = c
+	} else {
+		g.numbered = append(g.numbered, c)
+		c.number = len(g.numbered)
+	}
 	g.consumers = slices.Insert(g.consumers, i, c)
 	g.stream.held += consumerBytes
-	return c, true
 }
 
 // DeleteConsumer acknowledges the pending entries of a consumer and removes the consumer. It touches these
@@ -136,6 +151,7 @@ func (g *Group) DeleteConsumer(c *Consumer) {
 		panic("stream: deleted a consumer of another group")
 	}
 	g.consumers = slices.Delete(g.consumers, i, i+1)
+	g.numbered[c.number-1], g.vacant = nil, append(g.vacant, c.number)
 	g.stream.held -= consumerBytes
 }
 
@@ -145,14 +161,18 @@ func (g *Group) PendingCount() int { return g.pending.n }
 // PendingCount returns the consumer's number of pending entries.
 func (c *Consumer) PendingCount() int { return c.pending.n }
 
-func (x *item[V]) pending(d *delivery) Pending {
-	return Pending{ID: x.id, Consumer: d.consumer, Time: d.time, Count: d.count}
+func (g *Group) resolve(x *item[delivery]) Pending {
+	p := Pending{ID: x.id, Time: x.v.time, Count: x.v.count}
+	if x.v.consumer > 0 {
+		p.Consumer = g.numbered[x.v.consumer-1]
+	}
+	return p
 }
 
 // Pending returns the pending entry id.
 func (g *Group) Pending(id ID) (p Pending, ok bool) {
 	if x := g.pending.find(id); x != nil {
-		return x.pending(&x.v), true
+		return g.resolve(x), true
 	}
 	return Pending{}, false
 }
@@ -161,7 +181,7 @@ func (g *Group) Pending(id ID) (p Pending, ok bool) {
 // changes in between.
 func (g *Group) NextPending(from ID) (p Pending, ok bool) {
 	if x := g.pending.next(from); x != nil {
-		return x.pending(&x.v), true
+		return g.resolve(x), true
 	}
 	return Pending{}, false
 }
@@ -169,7 +189,7 @@ func (g *Group) NextPending(from ID) (p Pending, ok bool) {
 // LastPending returns the pending entry with the largest ID.
 func (g *Group) LastPending() (p Pending, ok bool) {
 	if x := g.pending.last(); x != nil {
-		return x.pending(&x.v), true
+		return g.resolve(x), true
 	}
 	return Pending{}, false
 }
@@ -187,10 +207,11 @@ func (g *Group) NextPendingOf(c *Consumer, from ID) (p Pending, ok bool) {
 // group. It returns the previous entry. It touches the pending entry; its inverse is SetPending(old), or
 // Ack if there was none.
 func (g *Group) SetPending(p Pending) (old Pending, had bool) {
-	if p.Consumer == nil {
-		p.Time = 0
+	d := delivery{count: p.Count}
+	if p.Consumer != nil {
+		d.consumer, d.time = p.Consumer.number, p.Time
 	}
-	d := delivery{p.Consumer, p.Time, p.Count}
+	p.Time = d.time
 	x := g.pending.find(p.ID)
 	if x == nil {
 		g.pending.put(p.ID, d)
@@ -199,7 +220,7 @@ func (g *Group) SetPending(p Pending) (old Pending, had bool) {
 		g.stream.held += pendingBytes
 		return Pending{}, false
 	}
-	old = x.pending(&x.v)
+	old = g.resolve(x)
 	x.v = d
 	if old.Time != p.Time {
 		g.idle.remove(old)
@@ -250,7 +271,7 @@ func (g *Group) Ack(id ID) (old Pending, ok bool) {
 	if x == nil {
 		return Pending{}, false
 	}
-	old = x.pending(&x.v)
+	old = g.resolve(x)
 	g.pending.remove(id)
 	g.idle.remove(old)
 	g.detach(old)

@@ -34,7 +34,7 @@ func (g *Group) ByIdleTime(yield func(Pending) bool) {
 	if g.idle == nil {
 		g.idle = new(idleIndex)
 		for x := range g.pending.all {
-			g.idle.add(x.pending(&x.v))
+			g.idle.add(g.resolve(x))
 		}
 	}
 	for ids := range g.idle.times.all {

@@ -63,7 +63,7 @@ type Stream struct {
 	first  ID // ID of the first entry, 0-0 if there is none
 	meta   Meta
 	groups []*Group   // by name
-	bytes  int        // of all nodes
+	bytes  int        // capacity of all listpacks
 	held   int64      // bytes of all groups
 	idmp   *producers // nil until their first use
 }
@@ -95,15 +95,16 @@ func (s *Stream) Nodes() int { return len(s.nodes) }
 
 // Bytes that each part of a stream takes besides its content.
 const (
-	nodeBytes     = 48
-	groupBytes    = 160
-	consumerBytes = 160
-	pendingBytes  = 72
+	streamBytes   = 144
+	nodeBytes     = 56
+	groupBytes    = 256
+	consumerBytes = 128
+	pendingBytes  = 60
 )
 
 // Memory returns about how many bytes the stream takes, in O(1).
 func (s *Stream) Memory() int64 {
-	return int64(s.bytes) + int64(len(s.nodes))*nodeBytes + s.held + s.idmp.memory()
+	return int64(streamBytes+s.bytes+cap(s.nodes)*nodeBytes) + s.held + s.idmp.memory()
 }
 
 // NextID returns the ID for an entry added at now (XADD with "*"); ok is false if IDs are exhausted.
@@ -160,15 +161,18 @@ func (s *Stream) appendLast(id ID, pairs [][]byte, limits Limits) {
 	last := len(s.nodes) - 1
 	if last < 0 || limits.full(&s.nodes[last], size(pairs)) {
 		if last >= 0 {
-			s.nodes[last].lp = shrink(s.nodes[last].lp)
+			n := &s.nodes[last]
+			s.bytes -= cap(n.lp)
+			n.lp = shrink(n.lp)
+			s.bytes += cap(n.lp)
 		}
 		s.nodes = append(s.nodes, newNode(id, pairs))
-		s.bytes += len(s.nodes[last+1].lp)
+		s.bytes += cap(s.nodes[last+1].lp)
 	} else {
 		n := &s.nodes[last]
-		s.bytes -= len(n.lp)
+		s.bytes -= cap(n.lp)
 		n.append(id, pairs)
-		s.bytes += len(n.lp)
+		s.bytes += cap(n.lp)
 	}
 	s.length++
 	if s.length == 1 {
@@ -234,12 +238,12 @@ func (s *Stream) drop(id ID) bool {
 		return false
 	}
 	n := &s.nodes[i]
-	s.bytes -= len(n.lp)
+	s.bytes -= cap(n.lp)
 	if n.live() == 1 {
 		s.cut(i, i+1)
 	} else {
 		n.setDeleted(&e, true)
-		s.bytes += len(n.lp)
+		s.bytes += cap(n.lp)
 	}
 	s.length--
 	s.updateFirst(id)
@@ -277,10 +281,10 @@ func (s *Stream) Remove(id ID) bool {
 		p := n.before(n.end())
 		fields, _ := n.master()
 		if e := n.entryAt(p, fields); e.id == id && !e.deleted() {
-			s.bytes -= len(n.lp)
+			s.bytes -= cap(n.lp)
 			n.lp = listpack.Truncate(n.lp, p, n.countFrom(p))
 			n.addCounts(-1, 0)
-			s.bytes += len(n.lp)
+			s.bytes += cap(n.lp)
 			s.length--
 			return true
 		}
@@ -316,9 +320,9 @@ func (s *Stream) insertInto(i int, id ID, pairs [][]byte, limits Limits) {
 	for p = skip(n.lp, p, fields+1); p < n.end(); p = n.after(&e) {
 		e = n.entryAt(p, fields)
 		if e.id == id && e.deleted() && n.samePairs(&e, pairs) {
-			s.bytes -= len(n.lp)
+			s.bytes -= cap(n.lp)
 			n.setDeleted(&e, false)
-			s.bytes += len(n.lp)
+			s.bytes += cap(n.lp)
 			return
 		}
 		if id.Less(e.id) {
@@ -331,9 +335,9 @@ func (s *Stream) insertInto(i int, id ID, pairs [][]byte, limits Limits) {
 		}
 		return
 	}
-	s.bytes -= len(n.lp)
+	s.bytes -= cap(n.lp)
 	n.insert(p, id, pairs)
-	s.bytes += len(n.lp)
+	s.bytes += cap(n.lp)
 }
 
 // prepend puts an entry in front of the node i if there is room.
@@ -342,16 +346,16 @@ func (s *Stream) prepend(i int, id ID, pairs [][]byte, limits Limits) bool {
 	if limits.full(n, size(pairs)) {
 		return false
 	}
-	s.bytes -= len(n.lp)
+	s.bytes -= cap(n.lp)
 	n.rebase(id)
 	n.insert(n.start(), id, pairs)
-	s.bytes += len(n.lp)
+	s.bytes += cap(n.lp)
 	return true
 }
 
 func (s *Stream) insertNode(i int, id ID, pairs [][]byte) {
 	s.nodes = slices.Insert(s.nodes, i, newNode(id, pairs))
-	s.bytes += len(s.nodes[i].lp)
+	s.bytes += cap(s.nodes[i].lp)
 }
 
 // RadixNodes returns how many radix tree nodes Redis would use for the nodes' IDs. XINFO shows the number.

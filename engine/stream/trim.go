@@ -45,7 +45,7 @@ func (s *Stream) Trim(spec TrimSpec, visit func(*Iterator)) int {
 			if !spec.Approximate {
 				deleted += int64(s.trimWithin(0, spec, visit))
 				if n.live() == 0 { // only tombstones are left; Redis keeps such a node
-					s.bytes -= len(n.lp)
+					s.bytes -= cap(n.lp)
 					s.cut(0, 1)
 				}
 			}
@@ -54,7 +54,7 @@ func (s *Stream) Trim(spec TrimSpec, visit func(*Iterator)) int {
 		if visit != nil {
 			s.visitNode(0, visit) // visit may panic: the stream is consistent here
 		}
-		s.bytes -= len(n.lp)
+		s.bytes -= cap(n.lp)
 		s.length -= live
 		deleted += int64(live)
 		s.cut(0, 1)
@@ -126,11 +126,11 @@ func (s *Stream) trimWithin(i int, spec TrimSpec, visit func(*Iterator)) (delete
 			it.Next()
 			visit(&it)
 		}
-		size := len(n.lp)
+		size, capacity := len(n.lp), cap(n.lp)
 		n.setDeleted(&e, true)
 		p += len(n.lp) - size // the counts in front may have changed size
 		n.trimmed = p - n.start()
-		s.bytes += len(n.lp) - size
+		s.bytes += cap(n.lp) - capacity
 		s.length--
 		deleted++
 	}
