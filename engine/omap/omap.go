@@ -13,8 +13,12 @@ import (
 )
 
 const (
-	leafBytes   = 2048 // a leaf of several entries is split beyond this size
-	maxChildren = 64
+	// A leaf of several entries is split beyond leafBytes. One of up to fewEntries may reach maxLeafBytes, so that large entries
+	// share its three Go objects too.
+	leafBytes    = 2048
+	maxLeafBytes = 8192
+	fewEntries   = 64
+	maxChildren  = 64
 )
 
 // Map is an ordered map. The zero value is empty, and so is a nil *Map for reading.
@@ -108,7 +112,7 @@ func (n *node) resize(i, size int) []byte {
 		return old[from:to]
 	}
 	if total := len(old) + delta; total > cap(old) || total+total/4+64 < cap(old) {
-		n.data = make([]byte, total, total+min(total/8, leafBytes/8)+16)
+		n.data = slices.Grow([]byte(nil), total+32)[:total] // with the rest of its size class
 		copy(n.data, old[:from])
 	} else {
 		n.data = old[:total]
@@ -150,7 +154,7 @@ func (n *node) count() (sum int) {
 
 func (n *node) overfull() bool {
 	if n.children == nil {
-		return len(n.data) > leafBytes && len(n.ends) > 1
+		return len(n.data) > leafBytes && len(n.ends) > fewEntries || len(n.data) > maxLeafBytes && len(n.ends) > 1
 	}
 	return len(n.children) > maxChildren
 }

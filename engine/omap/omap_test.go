@@ -2,6 +2,7 @@ package omap
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -86,5 +87,17 @@ func TestMemoryEstimate(t *testing.T) {
 		if ratio := float64(testheap.Live()-before) / float64(m.Memory()); ratio < 0.85 || ratio > 1.15 {
 			t.Errorf("values of %d bytes take %.2f times the estimate", size, ratio)
 		}
+	}
+}
+
+func BenchmarkInsert(b *testing.B) {
+	for _, size := range []int{8, 100, 1000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			m, key, value := &Map{}, make([]byte, 8), make([]byte, size)
+			for i := range b.N {
+				binary.BigEndian.PutUint64(key, uint64(i)*0x9e3779b97f4a7c15)
+				m.Set(key, value)
+			}
+		})
 	}
 }
