@@ -22,8 +22,11 @@ const (
 	lengthSub = 4 // bytes of the sub-keys
 	pageSub   = 8
 
-	moduleObjectBytes = 496 // the struct, the header and a small map
-	bufferSlotBytes   = 48  // a buffer's share of the map
+	moduleObjectBytes = 320     // the struct, the header and an empty Go map
+	bufferSlotBytes   = 48      // a buffer's share of the Go map
+	minBufferSlots    = 6       // the smallest Go map takes as much as these
+	mapTableBytes     = 192     // the Go map of the ordered maps
+	heapPage          = 8 << 10 // Go allocates whole pages above maxClassedBytes
 	maxClassedBytes   = 32 << 10
 )
 
@@ -53,26 +56,15 @@ func newModuleObject(h typeHeader) *moduleObject {
 	return &moduleObject{header: h, buffers: map[uint32][]byte{}}
 }
 
-func bufferMemory(n int) int {
-	switch {
-	case n == 0:
-		return 0
-	case n <= maxClassedBytes:
-		return sizeClass(n) + bufferSlotBytes
-	}
-	return n + bufferSlotBytes
-}
-
 // resize sets a buffer's length. Only a buffer that changes its size gets spare capacity: most large ones never do.
 func (o *moduleObject) resize(id uint32, n int) []byte {
 	old := o.buffers[id]
 	o.bytes += n - len(old)
-	o.used += bufferMemory(n) - bufferMemory(len(old))
 	var b []byte
 	switch size := sizeClass(n); {
 	case n == 0:
 	case old == nil && n > maxClassedBytes:
-		b = make([]byte, n)
+		b = make([]byte, n, (n+heapPage-1)/heapPage*heapPage)
 	case n > cap(old) || cap(old) > size+size/4:
 		b = make([]byte, n, size)
 		bigcopy.Copy(b, old)
@@ -80,6 +72,7 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 		b = old[:n]
 		clear(b[min(n, len(old)):])
 	}
+	o.used += cap(b) - cap(old)
 	o.buffers[id] = b
 	if n == 0 {
 		delete(o.buffers, id)
@@ -217,7 +210,17 @@ func (o *moduleObject) length() int {
 	return 1 + 2*len(o.buffers) + o.entries + o.bytes/o.header.pageSize()
 }
 
-func (o *moduleObject) memory() int64        { return int64(o.used) + moduleObjectBytes }
+func (o *moduleObject) memory() int64 {
+	n := moduleObjectBytes + o.used
+	if len(o.buffers) > 0 {
+		n += max(len(o.buffers), minBufferSlots) * bufferSlotBytes
+	}
+	if o.entries > 0 {
+		n += mapTableBytes
+	}
+	return int64(n)
+}
+
 func (o *moduleObject) mustNotBeEmpty() bool { return true }
 
 // pages returns the pages first <= p < end that the bytes from <= i < to overlap.

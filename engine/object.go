@@ -56,8 +56,11 @@ const (
 	chunkRows
 )
 
-// memory is the object's size in bytes, with its name.
-func (o *objectSlot) memory() int64 { return o.v.memory() + int64(cap(o.name)) }
+// objectSlotBytes is the size of an objectSlot.
+const objectSlotBytes = 96
+
+// memory is the object's size in bytes, with its slot and its name.
+func (o *objectSlot) memory() int64 { return o.v.memory() + objectSlotBytes + int64(cap(o.name)) }
 
 // objectTable holds the big collections; entries refer to them by index.
 type objectTable struct {
@@ -99,7 +102,7 @@ func (t *objectTable) nextFree() uint32 {
 
 func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 	i := t.nextFree()
-	t.used += v.memory()
+	t.used += v.memory() + objectSlotBytes
 	t.attach(v, i, true)
 	if t.free.Len() > 0 {
 		t.free.Pop()
