@@ -101,10 +101,10 @@ func (ix *index) text(term uint32) string { return ix.vocabulary.at(term).text }
 
 // Estimated bytes, including the share of maps and trees. TestMemory compares them with the heap.
 const (
-	documentSize = 84
+	documentSize = 96
 	cellSize     = 4
 	recordSize   = 8
-	termSize     = 92
+	termSize     = 96
 	entrySize    = 64 // in queue, expiring, lapsed or stems
 	fieldSize    = 512
 )
