@@ -38,8 +38,8 @@ func (t *trimmer) due(mapped, used, garbage int64) bool {
 
 // Trim must be called after each Tick, with the bytes of the data. If the process has far more, it returns what it can to the system.
 func (g *Tuner) Trim(used int64) {
-	if !g.off && g.confined == 0 && g.trimmer.due(g.mapped(), used, int64(g.demand)) {
-		go freeMemory()
+	if !g.off && g.confined == 0 && g.trimmer.due(g.mapped(), used, g.demand) {
+		go debug.FreeOSMemory() // one collection, because clients are being served
 	}
 }
 
