@@ -25,7 +25,7 @@ checks:
 	  awk '$$1 != group {group = $$1; printf "%s%s:\n", (NR > 1 ? "\n" : ""), group} {name = $$2; $$1 = $$2 = ""; printf "  %-17s%s\n", name, $$0}'
 benchmarks:
 	@echo "make bench NAME=name [PEERS=redis88,valkey91,previous] [ROWS=regexp] [ROUNDS=5] [TIME=1s] [SCALE=0.1]"
-	@echo "           [MODULE=] [BINARY=] [PREVIOUS=] [DOCS=yes]"
+	@echo "           [RATE=5000] [MODULE=] [BINARY=] [PREVIOUS=] [DOCS=yes]"
 	@awk -F '"|// ' '/^\t"[a-z-]+":/{printf "  %-14s%s\n", $$2, $$NF}' tests/benchmarks/benchmarks_test.go
 run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	$(GO) build -ldflags "-w $(STAMP)" -o evald .
@@ -105,7 +105,7 @@ bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the p
 	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
 	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
 	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale) \
-	  $(if $(DOCS),| $(GO) run -pgo=off ./internal/testutil/benchdocs)
+	  $(call option,RATE,rate) $(if $(DOCS),| $(GO) run -pgo=off ./internal/testutil/benchdocs)
 	@$(if $(NAME),,if command -v valgrind >/dev/null; then $(MAKE) bench-instructions BINARY=$(or $(BINARY),evald) PEERS=previous DOCS=; \
 	  else echo "Install valgrind to also count instructions."; fi)
 bench-%:

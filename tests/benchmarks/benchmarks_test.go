@@ -47,7 +47,9 @@ var benchmarks = map[string]func(*testing.T){
 	"roaring":      roaring,                                 // CPU time and memory of bitmaps: MODULE=libredis-roaring.so
 	"scheduler":    scheduler,                               // GET latency under the loads that the scheduler's rules exist for
 	"search":       search,                                  // selective queries at two sizes, and writes without an index
+	"shapes":       shapes,                                  // memory per key of sessions, jobs, and each type just above its encoding limits
 	"shards":       in("shards", "TestMeasureShards"),       // speed and freeze time of slot moves, and two shards against two servers
+	"steady-state": steadyState,                             // latency, peak RSS and garbage collection of a full cache of 1 GB
 	"sweep":        in("sweep", "TestSweep"),                // CPU time of every data command
 	"throughput":   throughput,                              // scripts, GET, SET and application mixes; the default
 	"timeseries":   timeSeries,                              // CPU time and memory of time series: MODULE=redistimeseries.so

@@ -123,10 +123,12 @@ func compareLatency(t *testing.T, loads []latencyLoad) {
 }
 
 func (s pausedServer) settle() {
-	proctest.Await(s.TB, "the background work", func() bool {
-		info := s.Section("persistence")
-		return info.Int("aof_rewrite_in_progress")+info.Int("aof_rewrite_scheduled")+info.Int("store_compacting") == 0
-	})
+	proctest.Await(s.TB, "the background work", func() bool { return !busyInBackground(s.Server) })
+}
+
+func busyInBackground(s *measure.Server) bool {
+	info := s.Section("persistence")
+	return info.Int("aof_rewrite_in_progress")+info.Int("aof_rewrite_scheduled")+info.Int("store_compacting") > 0
 }
 
 // maintenance returns the counters of the background work, if this is the evald under measurement.

@@ -108,6 +108,24 @@ func readReplies(c net.Conn, buf []byte, more func(n int) bool) error {
 	}
 }
 
+// stream sends commands in batches of depth, for a load that is too large to encode in advance. An error reply ends the benchmark.
+func stream(s *measure.Server, depth, calls int, command func(i int) []string) {
+	c, in := proctest.Dial(s.TB, s.Addr).Conn, make([]byte, 64<<10)
+	defer c.Close()
+	var out []byte
+	for first := 0; first < calls; first += depth {
+		left := min(depth, calls-first)
+		out = out[:0]
+		for i := range left {
+			out = respclient.AppendCommand(out, command(first+i)...)
+		}
+		must(s.TB, c.SetDeadline(time.Now().Add(s.Timeout)))
+		_, err := c.Write(out)
+		must(s.TB, err)
+		must(s.TB, readReplies(c, in, func(n int) bool { left -= n; return left > 0 }))
+	}
+}
+
 // fill runs a Lua statement for i from first to last, in a pipeline of short scripts.
 func fill(s *measure.Server, first, last int, statement string) {
 	const step, depth = 500, 20

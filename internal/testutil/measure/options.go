@@ -23,6 +23,7 @@ var (
 	rows     = flag.String("rows", "", "a `regexp` for the labels of the rows to measure")
 	rounds   = flag.Int("rounds", 0, "the number of rounds; 0: the benchmark's own")
 	length   = flag.Duration("time", 0, "the length of a timed round; 0: the benchmark's own")
+	rate     = flag.Int("rate", 0, "the calls per second of an open loop; 0: the benchmark's own")
 	scale    = flag.Float64("scale", 1, "a `factor` for the numbers of keys and requests")
 )
 
@@ -38,7 +39,7 @@ func Only(tb testing.TB, benchmark string) {
 
 // Options returns the common options that differ from their defaults, as arguments for another test process.
 func Options() (args []string) {
-	for _, option := range []string{"peers", "previous", "module", "rows", "rounds", "time", "scale"} {
+	for _, option := range []string{"peers", "previous", "module", "rows", "rounds", "time", "rate", "scale"} {
 		if f := flag.Lookup(option); f.Value.String() != f.DefValue {
 			args = append(args, "-"+option+"="+f.Value.String())
 		}
@@ -51,6 +52,9 @@ func Rounds(own int) int { return cmp.Or(*rounds, own) }
 
 // Time returns -time, or the benchmark's own length of a round.
 func Time(own time.Duration) time.Duration { return cmp.Or(*length, own) }
+
+// Rate returns -rate, or the benchmark's own calls per second.
+func Rate(own int) int { return cmp.Or(*rate, own) }
 
 // Scaled multiplies a number of keys or requests by -scale. The result is at least 1.
 func Scaled(n int) int { return max(1, int(float64(n)**scale)) }

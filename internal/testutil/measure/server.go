@@ -153,7 +153,7 @@ type Server struct {
 	Program
 	PID int
 
-	node *proctest.Node // nil unless Start has started an evald
+	node *proctest.Process // nil unless Start or StartGroup has started an evald
 }
 
 // Start runs an element of Programs with an empty directory until the test ends.
@@ -165,8 +165,23 @@ func (c Config) Start(tb testing.TB, program string) *Server {
 	}
 	node := proctest.StartNode(tb, p.Path, c.Args(tb, p)...)
 	s := Connect(tb, p, node.Addr)
-	s.node = node
+	s.node = node.Process
 	return s
+}
+
+// StartGroup runs a Raft group of three evalds, and returns the leader first.
+func (c Config) StartGroup(tb testing.TB, program string) (nodes []*Server) {
+	tb.Helper()
+	p := Find(tb, program)
+	group := proctest.StartCluster(tb, p.Path, 3, append(c.Args(tb, p), proctest.DefaultTimeouts)...)
+	leader := group.Leader(tb)
+	for i := range group.Nodes {
+		node := group.Nodes[(leader+i)%len(group.Nodes)]
+		s := Connect(tb, p, node.Addr)
+		s.node, s.PID = node, node.PID()
+		nodes = append(nodes, s)
+	}
+	return nodes
 }
 
 // StartAll starts Programs(own...).
@@ -216,6 +231,14 @@ func (s *Server) Cost(calls int, work func()) float64 {
 	before := s.CPU()
 	work()
 	return Micros(s.CPU()-before) / float64(calls)
+}
+
+// Log returns what an evald of Start or StartGroup has printed, and "" for another server.
+func (s *Server) Log() string {
+	if s.node == nil {
+		return ""
+	}
+	return s.node.Log()
 }
 
 // Stop shuts an evald of Start down cleanly, so that it writes its CPU profile.
