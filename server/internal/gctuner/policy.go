@@ -30,9 +30,7 @@ func (c conditions) serving() int64 {
 	switch most := max(defaultHeadroom, c.live/8); {
 	case c.maxMemory > 0:
 		size := max(c.live, c.maxMemory)
-		forLoad := min(c.demand, 2*minHeadroom)
-		forPointers := min(c.scannable/4, max(2*minHeadroom, size/16))
-		room = max(minHeadroom, size/64, forLoad, forPointers)
+		room = max(minHeadroom, size/64, min(c.scannable/4, size/16))
 	case c.clustered:
 		room = max(most, min(c.live, clusterHeadroom))
 	default:

@@ -18,7 +18,7 @@ func TestHeadroom(t *testing.T) {
 		"near the cgroup":     {conditions{live: 704, container: 1000, clustered: true}, 46, 46},
 		"at the cgroup":       {conditions{live: 960, container: 1000}, 30, 60},
 		"small cache":         {conditions{live: 120, maxMemory: 100}, 8, 8},
-		"small, busy cache":   {conditions{live: 120, maxMemory: 100, demand: 500}, 16, 8},
+		"small, busy cache":   {conditions{live: 120, maxMemory: 100, demand: 500}, 8, 8},
 		"half full cache":     {conditions{live: 512, maxMemory: 1024}, 16, 512},
 		"cache":               {conditions{live: 1088, maxMemory: 1024, scannable: 10, demand: 500}, 17, 68},
 		"cache with pointers": {conditions{live: 1280, maxMemory: 1024, scannable: 200}, 50, 80},
