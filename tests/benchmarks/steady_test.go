@@ -118,7 +118,7 @@ func (c steadyCase) start(t *testing.T, program string) []*measure.Server {
 	if c.policy != "" {
 		config.Parameters = map[string]string{"maxmemory": fmt.Sprint(steadyMaxMemoryMB(), "mb"), "maxmemory-policy": c.policy}
 	}
-	t.Setenv("GODEBUG", os.Getenv("GODEBUG")+",gctrace=1")
+	t.Setenv("GODEBUG", "gctrace=1")
 	if c.raft {
 		return config.StartGroup(t, program)
 	}
