@@ -95,12 +95,11 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 	case v.Kind == rdb.Hash && len(v.Fields) > l.HashMaxListpackEntries:
 		h := newBigHash()
 		h.Reserve(len(v.Fields))
-		for i, f := range v.Fields {
+		for _, f := range v.Fields {
 			ks.YieldPoint(len(f.Value))
-			if h.Stage(f.Name, f.Value, f.ExpireAt); endsBatch(i, len(v.Fields)) {
-				h.Index()
-			}
+			h.Stage(f.Name, f.Value, f.ExpireAt)
 		}
+		h.Index()
 		return KindHashBig, h
 	case v.Kind == rdb.ZSet && len(v.Members) > l.ZSetMaxListpackEntries:
 		b := zset.NewBuilder(len(v.Members))
@@ -112,6 +111,3 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 	}
 	return 0, nil
 }
-
-// endsBatch reports whether the staged elements are indexed after number i of n, while they are still in the CPU's cache.
-func endsBatch(i, n int) bool { return i%256 == 255 || i == n-1 }

@@ -92,7 +92,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 			continue
 		}
 		if entryKind(e).big() {
-			gone += ks.objects.at(entryObject(e)).v.memory()
+			gone += ks.objects.at(entryObject(e)).memory()
 		}
 		key := ks.span(ks.save(entryKey(e)))
 		first := ks.turn.touches.Len()
@@ -112,7 +112,7 @@ const maxAvoided = 100
 func (ks *Keyspace) goneMemory() (n int64) {
 	for i := ks.unit.first; i < ks.turn.touches.Len(); i++ {
 		if t := ks.turn.touches.At(i); t.kind == touchObject && t.had {
-			n += ks.objects.at(t.obj).v.memory()
+			n += ks.objects.at(t.obj).memory()
 		}
 	}
 	return n

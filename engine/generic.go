@@ -337,7 +337,7 @@ func (db *DB) describe(e entry) Info {
 	}
 	if entryKind(e).big() {
 		o := db.ks.objects.at(entryObject(e)).v
-		in.Size, in.Len = in.Size+o.memory(), o.length()
+		in.Size, in.Len = in.Size+db.ks.objects.at(entryObject(e)).memory(), o.length()
 		if m, ok := o.(*moduleObject); ok {
 			in.Len = m.bytes
 		}
@@ -348,6 +348,9 @@ func (db *DB) describe(e entry) Info {
 		in.Len = (&value{db: db, e: e}).Len()
 	} else {
 		in.Len = len(entryValue(e))
+	}
+	if entryKind(e) == kindHashTimed {
+		in.Size += 16 // in DB.timedHashes
 	}
 	if in.Kind == kindLongString {
 		in.Kind = KindRaw

@@ -361,9 +361,7 @@ func newBigList() *bigList {
 const bigListBytes = 128
 
 // changed must follow every change.
-func (l *bigList) changed() { l.recount() }
-
-func (l *bigList) recount() { l.used = int64(l.l.MemUsage()) + bigListBytes }
+func (l *bigList) changed() { l.used = int64(l.l.MemUsage()) + bigListBytes }
 
 // posBits maps positions to integers whose big-endian bytes sort like them.
 func posBits(pos int64) uint64 { return uint64(pos) ^ 1<<63 }

@@ -40,7 +40,7 @@ func (l *bigList) dropRange(first, last []byte) error {
 		to--
 	}
 	l.l.DeleteRange(from, to, nil)
-	l.recount()
+	l.changed()
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (l *List) cutEnd(n int, front bool) int {
 	c := big.l.PlanCut(n, front)
 	if c.Len > 0 {
 		bounds := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, posBits(c.First)), posBits(c.Last))
-		l.cutRange(bounds, func() { big.l.Detach(c); big.recount() }, func() { big.l.Attach(c); big.recount() })
+		l.cutRange(bounds, func() { big.l.Detach(c); big.changed() }, func() { big.l.Attach(c); big.changed() })
 	}
 	return c.Len
 }

@@ -31,10 +31,9 @@ func (db *DB) StoreSet(key []byte, n int, member func(i int) []byte) Set {
 		m := member(i)
 		db.ks.YieldPoint(len(m))
 		bytes += len(m)
-		if big.Stage(m); endsBatch(i, n) {
-			big.Index()
-		}
+		big.Stage(m)
 	}
+	big.Index()
 	s.setObject(KindSetBig, big, bytes)
 	return s
 }

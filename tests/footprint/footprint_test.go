@@ -96,7 +96,7 @@ func (s server) measure() (used, heap, objects float64) {
 	return used, heap, float64(stats.HeapObjects)
 }
 
-func TestShapes(t *testing.T) {
+func TestFootprint(t *testing.T) {
 	for _, sh := range shapes() {
 		t.Run(sh.name, func(t *testing.T) {
 			// The first preemption would allocate a large buffer at a random time.

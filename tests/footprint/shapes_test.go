@@ -25,6 +25,25 @@ func shapes() []shape {
 		{"string/12 KB", 500, 3.3, "1 SET $key $text12000"},
 		{"string/appended", 100, 4, "50 APPEND $key $text1000"},
 
+		{"hash/session", 10000, 0.2, "1 HSET $key user 7 seen 1700000000 data $text300"},
+		{"hash/job", 8000, 0.2, "1 HSET $key name mail data $text200 opts $text100 added 1700000000 delay 0 priority 0 tries 1 state new"},
+		{"hash/expiring fields", 30000, 0.2, "1 HSETEX $key EX 9999 FIELDS 3 a $text10 b $text10 c $text10"},
+		{"hash/over 4 KB", 1000, 6.5, "1 HSET $key user 7 seen 1700000000 data $text4200"},
+		{"hash/513 fields", 250, 9, "513 HSET $key field$i $text30"},
+		{"hash/huge", 1, 300, "40000 HSET $key field$i $text100"},
+		{"hash/huge with expiries", 1, 300, "30000 HSETEX $key EX 9999 FIELDS 1 field$i $text100"},
+
+		{"set/long member", 10000, 0.2, "1 SADD $key a b $text300"},
+		{"set/129 members", 600, 1.5, "43 SADD $key a$text25$i b$text25$i c$text25$i"},
+		{"set/513 integers", 800, 1.5, "57 SADD $key ${i}00001 ${i}00002 ${i}00003 ${i}00004 ${i}00005 ${i}00006 ${i}00007 ${i}00008 ${i}00009"},
+		{"set/257 members", 150, 8, "257 SADD $key $text60$i"},
+		{"set/huge", 1, 300, "40000 SADD $key $text100$i"},
+
+		{"sorted set/long member", 10000, 0.2, "1 ZADD $key 1 a 2 $text300"},
+		{"sorted set/200 members", 2000, 1.5, "50 ZADD $key $i player:a$i $i player:b$i $i player:c$i $i player:d$i"},
+		{"sorted set/257 members", 150, 10, "257 ZADD $key $random9999 $text30$i"},
+		{"sorted set/huge", 1, 300, "40000 ZADD $key $random999999 $text60$i"},
+
 		{"list/over 8 KB", 400, 13, "84 RPUSH $key $text100"},
 		{"list/queue", 10, 130, "500 LPUSH $key $text700 | 1000 LPUSH $key $text700; RPOP $key"},
 		{"list/drained", 400, 13, "21 RPUSH $key $text700 | 19 LPOP $key"},
