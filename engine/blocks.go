@@ -45,14 +45,14 @@ type page struct {
 const (
 	pageBytes  = 32 << 10
 	pageHeader = (int(unsafe.Sizeof(page{})) + 7) / 8 // in 8 bytes
-	maxPaged   = 2040
+	maxPaged   = 4672
 	largeBytes = 8 // before a large entry: its number and its size
 )
 
 // pagedSizes are the sizes of the entries that lie in pages: steps of 8 bytes up to 256, and then those of which some number fills a page.
 var pagedSizes = [...]uint16{24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 104, 112, 120, 128, 136, 144, 152, 160, 168, 176, 184, 192, 200, 208,
 	216, 224, 232, 240, 248, 256, 280, 296, 320, 352, 384, 416, 448, 488, 544, 584, 624, 680, 736, 816, 904, 960, 1016, 1088, 1168,
-	1256, 1360, 1480, 1632, 1816, maxPaged}
+	1256, 1360, 1480, 1632, 1816, 2040, 2176, 2336, 2512, 2728, 2976, 3272, 3632, 4088, maxPaged}
 
 // pagedClass[i] is the index in pagedSizes of the smallest size for 8*i bytes.
 var pagedClass = func() (t [maxPaged/8 + 1]uint8) {

@@ -15,7 +15,7 @@ func (b *blocks) loosen(class uint16) {
 
 // Compacting reports whether Compact has something to do.
 func (ks *Keyspace) Compacting() bool {
-	return ks.loose && len(ks.suspended) == 0 && !ks.InUnit() && !ks.TurnTouched()
+	return (ks.loose || ks.objects.slabs.loose()) && len(ks.suspended) == 0 && !ks.InUnit() && !ks.TurnTouched()
 }
 
 // Compact does a step of the compaction if there is need for it. It must be called between two turns.
@@ -23,6 +23,7 @@ func (ks *Keyspace) Compact() {
 	if !ks.Compacting() {
 		return
 	}
+	ks.objects.slabs.compact()
 	ks.loose = false
 	for _, db := range ks.stored {
 		if b := db.blocks; b.loose != 0 && len(b.retired) == 0 {

@@ -52,6 +52,7 @@ type Decoder struct {
 	Batch
 	l      *Loader
 	memory []blocks // of the keys, by number of the database
+	slabs  stringSlabs
 
 	id     uint64 // of the object whose elements are being read
 	place  home
@@ -252,6 +253,9 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 	d.id, d.place, d.prefix, d.obj = id, place, prefix, o.v
 	if prefix == rowChunk {
 		o.rows = chunkRows
+	}
+	if s, ok := o.v.(*longString); ok {
+		s.pool = &d.slabs
 	}
 	if o.v.length() == 0 {
 		d.bulk, _ = o.v.(bulkObject)

@@ -18,7 +18,7 @@
 //
 // A key is one pointer-free block: a 16-byte header, the name, an optional expiry and the value. A value that stays in its size class is
 // overwritten in place. Large collections are referenced by index through an object table. Blocks come from a slab allocator (blocks.go),
-// and the loop defragments its pages between iterations (compaction.go).
+// and the loop defragments its pages between iterations (compaction.go). Strings of 4 to 32 KB have slabs too (stringslabs.go).
 //
 //   - The hash table uses linear hashing (package dict). It resizes one bucket at a time, without pauses, and preserves SCAN's guarantee.
 //   - A large hash, set or sorted set keeps its elements and tables in pages without pointers (package paged), so the garbage collector

@@ -21,7 +21,7 @@ func (ks *Keyspace) newBig(k Kind) object {
 	case KindListBig:
 		return newBigList()
 	case kindLongString:
-		return &longString{}
+		return &longString{pool: &ks.objects.slabs}
 	case kindModuleBig:
 		return newModuleObject(nil)
 	case KindStream:

@@ -251,6 +251,9 @@ func (l *Loader) Finish() error {
 			l.ks.objects.measure(uint32(i))
 			l.ks.objects.attach(o.v, uint32(i), true)
 			l.ks.retime(uint32(i))
+			if s, ok := o.v.(*longString); ok {
+				l.ks.objects.slabs.adopt(s)
+			}
 			if h, ok := o.v.(*bigHash); ok && h.timer > 0 {
 				h.packed = h.fits(&l.ks.Limits)
 			}

@@ -33,25 +33,46 @@ type longString struct {
 	base    int    // length of the base row
 	patched bool   // it may have other rows than the base
 	scope   uint64 // the undo scope in which it was made
+	pool    *stringSlabs
+	slab    *slab // in which b lies, or nil
+}
+
+// reallocate makes text, which may lie in s, the value of s, in memory of another size that has room for n bytes.
+func (s *longString) reallocate(text []byte, n int) {
+	old := s.slab
+	if slabbed(n) {
+		s.pool.place(s, n)
+	} else {
+		s.b, s.slab = make([]byte, 0, sizeClass(n)), nil
+	}
+	s.b = bigcopy.Append(s.b, text)
+	old.release(s)
+}
+
+// discard gives up the memory of s.
+func (s *longString) discard() {
+	s.slab.release(s)
+	s.b, s.slab = nil, nil
 }
 
 // resize sets the length to n. New bytes are zero.
 func (s *longString) resize(n int) {
-	old, size := s.b, sizeClass(n)
-	if n > cap(old) || cap(old) > size+size/4 {
-		s.b = make([]byte, n, size)
-		bigcopy.Copy(s.b, old)
-		return
+	kept, size, zeroed := min(n, len(s.b)), stringCapacity(n), false
+	if n > cap(s.b) || cap(s.b) > size+size/4 {
+		s.reallocate(s.b[:kept], n)
+		zeroed = s.slab == nil
 	}
-	s.b = old[:n]
-	clear(s.b[min(n, len(old)):])
+	if s.b = s.b[:n]; !zeroed {
+		clear(s.b[kept:])
+	}
 }
 
 func (s *longString) setBase(val []byte) {
-	if size := sizeClass(len(val)); size != cap(s.b) {
-		s.b = make([]byte, 0, size)
+	if s.base = len(val); stringCapacity(len(val)) != cap(s.b) {
+		s.reallocate(val, len(val))
+	} else {
+		s.b = bigcopy.Append(s.b[:0], val)
 	}
-	s.b, s.base = bigcopy.Append(s.b[:0], val), len(val)
 }
 
 func (s *longString) putElement(sub, val []byte) error {
@@ -82,7 +103,7 @@ func (s *longString) elements(f func(sub, val []byte) bool) { f(nil, s.b) }
 
 func (s *longString) dropElement([]byte)   {} // rows only go together with the key
 func (s *longString) length() int          { return len(s.b) }
-func (s *longString) memory() int64        { return int64(sizeClass(len(s.b))) + 48 }
+func (s *longString) memory() int64        { return int64(stringCapacity(len(s.b))) + 64 }
 func (s *longString) mustNotBeEmpty() bool { return true }
 
 func (ks *Keyspace) longString(e entry) *longString {
@@ -107,7 +128,8 @@ func (ks *Keyspace) undoScope() uint64 {
 func (ks *Keyspace) needsUndo(s *longString) bool { return ks.unit.undo && s.scope != ks.undoScope() }
 
 func (ks *Keyspace) newLongString(base []byte) *longString {
-	s := ks.objects.strings.take(sizeClass(len(base)))
+	s := ks.objects.strings.take(stringCapacity(len(base)))
+	s.pool = &ks.objects.slabs
 	s.setBase(base)
 	s.scope = ks.undoScope()
 	return s
@@ -168,7 +190,7 @@ func (ks *Keyspace) dropString(i uint32) {
 	ks.dropObject(i)
 	if s := ks.objects.at(i).v.(*longString); !ks.needsUndo(s) {
 		before := s.memory()
-		s.b = nil
+		s.discard()
 		ks.objects.used += s.memory() - before
 	}
 }
@@ -262,6 +284,9 @@ func (ks *Keyspace) undoString(t *touch) {
 	o := ks.objects.at(t.obj)
 	before := o.v.memory()
 	if old, ok := t.undo.(*longString); ok {
+		if o.v != old {
+			ks.objects.strings.put(o.v)
+		}
 		o.v = old
 	} else if t.had {
 		s, r := o.v.(*longString), ks.patchRange(t)
@@ -325,7 +350,7 @@ func (ks *Keyspace) encodeString(w RowWriter, t *touch) {
 	}
 }
 
-// stringPool keeps removed long strings, so that overwriting values leaves no garbage.
+// stringPool keeps removed long strings, so that overwriting values leaves no garbage. Slabbed ones are kept without their cell.
 type stringPool struct {
 	bySize map[int][]*longString
 	bytes  int
@@ -333,6 +358,9 @@ type stringPool struct {
 }
 
 func (p *stringPool) take(size int) *longString {
+	if slabbed(size) {
+		size = 0
+	}
 	s := popSpare(p.bySize, size)
 	if s == nil {
 		return &longString{}
@@ -345,6 +373,9 @@ func (p *stringPool) take(size int) *longString {
 // put keeps v if it is a long string and there is room.
 func (p *stringPool) put(v any) {
 	s, ok := v.(*longString)
+	if ok && s.slab != nil {
+		s.discard()
+	}
 	if !ok || len(p.bySize[cap(s.b)]) == maxSpareAlike || p.bytes+cap(s.b) > maxSpareLarge {
 		return
 	}

@@ -71,6 +71,7 @@ type objectTable struct {
 
 	shard     *slotIndex
 	strings   stringPool
+	slabs     stringSlabs
 	terms     termIndex
 	deadlines deadlineQueue
 	unindexed map[*moduleObject]struct{} // see askForIndexes
