@@ -23,10 +23,11 @@ func TestNoAllocations(t *testing.T) {
 		}
 		return args
 	}
-	long := strings.Repeat("x", 200)
+	long, medium := strings.Repeat("x", 5000), strings.Repeat("x", 200)
 	for _, line := range []string{"SET s value", "SET n 10", "HSET h a 1 b two", "HSET bigh a 1 b " + long, "SADD t a b", "SADD i 1 2", "SADD bigt a " + long,
 		"ZADD z 1 a 2 b", "ZADD bigz 1 a 2 " + long, "RPUSH l a b c", "CONFIG SET list-max-listpack-size 2",
 		"RPUSH bigl a b c d", "CONFIG SET list-max-listpack-size -2", "GCRA free 9 1000000 1",
+		"HSET midh a 1 b " + medium, "SADD midt a " + medium, "ZADD midz 1 a 2 " + medium, "HSETEX timed EX 100 FIELDS 2 a 1 b two",
 		"PFADD sparse a", "PFADD dense a", "PFDEBUG TODENSE dense"} {
 		run(words(line))
 	}
@@ -41,6 +42,7 @@ func TestNoAllocations(t *testing.T) {
 		"PFADD sparse a", "PFADD dense a", "PFCOUNT sparse", "PFCOUNT dense",
 		"LINDEX l 1", "LINDEX bigl 1", "LLEN l", "LRANGE l 0 -1", "LRANGE bigl 0 -1", "LSET l 0 z", "LPOS l b",
 		"SORT_RO i DESC LIMIT 0 1", "SORT_RO bigl ALPHA", "BITOP XOR bits s n", "PFCOUNT sparse dense",
+		"HSET midh a 2 b " + medium, "HGETALL midh", "SADD midt a", "ZINCRBY midz 1 a", "HGET timed a", "HINCRBY timed a 1", "HGETALL timed",
 		"INCRBYFLOAT float 0.25", "HINCRBYFLOAT h float 0.25",
 	} {
 		args := words(line)

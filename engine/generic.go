@@ -204,8 +204,7 @@ func (db *DB) over(e entry) bool {
 		return true
 	}
 	if entryKind(e) == kindHashTimed {
-		_, live := triplesBefore(entryValue(e), db.ks.now)
-		return live < 0
+		return db.timedHashes.due(e, db.ks.now) && triplesBefore(entryValue(e), db.ks.now) == (&value{e: e}).Len()
 	}
 	next := db.ks.hashes.next()
 	return next != 0 && (next < db.ks.now || db.slots.idle.keys > 0) && entryKind(e) == KindHashBig && db.allFieldsOver(e)

@@ -63,7 +63,7 @@ func (h *Hash) find(field, scratch []byte) (val []byte, at int64, ok bool) {
 		return nil, 0, false
 	}
 	if h.timed() {
-		at, _ = tripleExpiry(b, off)
+		at = compact.Get(b, expiryOffset(b, off)).Int()
 	}
 	return elemBytes(compact.Get(b, compact.Next(b, off)), scratch), at, true
 }
@@ -314,11 +314,21 @@ func (h *Hash) ScanCount(cursor uint64, count int, f func(field, val []byte)) ui
 // Random calls f with a random field; the hash must not be empty.
 func (h *Hash) Random(f func(field, val []byte)) {
 	ks := h.db.ks
+	if h.timed() { // some may be hidden
+		skip := int(ks.random() % uint64(h.Len()))
+		h.Each(func(field, val []byte) bool {
+			if skip--; skip < 0 {
+				f(field, val)
+			}
+			return skip >= 0
+		})
+		return
+	}
 	if h.isInline() {
 		fb, vb := ks.enterWalk()
 		defer ks.leaveWalk()
-		b, live := h.inline(), h.Len()
-		off := compact.Index(b, h.width()*(h.value.Len()-live+int(ks.random()%uint64(live)))) // hidden fields come first
+		b := h.inline()
+		off := compact.Index(b, 2*int(ks.random()%uint64(h.Len())))
 		f(elemBytes(compact.Get(b, off), fb), elemBytes(compact.Get(b, compact.Next(b, off)), vb))
 		return
 	}

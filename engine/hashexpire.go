@@ -26,12 +26,11 @@ func (ks *Keyspace) hides(at int64) bool {
 // Len is the number of fields that Each visits: hidden ones do not count.
 func (h *Hash) Len() int {
 	n := h.value.Len()
-	if h.e == nil || !h.db.ks.hides(h.nextExpiry()) {
+	if !h.db.ks.passive() || h.db.ks.Replaying || !h.Expiring() {
 		return n
 	}
 	if h.timed() {
-		hidden, _ := triplesBefore(h.inline(), h.db.ks.now)
-		return n - hidden
+		return n - triplesBefore(h.inline(), h.db.ks.now)
 	}
 	return n - h.big().CountBefore(h.db.ks.now)
 }
@@ -60,7 +59,8 @@ func (h *Hash) Expiring() bool { return h.e != nil && h.nextExpiry() != 0 }
 func (h *Hash) nextExpiry() int64 {
 	switch entryKind(h.e) {
 	case kindHashTimed:
-		return firstExpiry(h.inline())
+		first, _ := firstExpiry(h.inline())
+		return first
 	case KindHashBig:
 		return h.big().NextExpiry()
 	}
@@ -69,10 +69,10 @@ func (h *Hash) nextExpiry() int64 {
 
 // expiries calls f with the expiries of the fields, the earliest first, until it returns false.
 func (h *Hash) expiries(f func(at int64) bool) {
-	if h.timed() {
-		h.all(func(_, _ []byte, at int64) bool { return at != 0 && f(at) })
-	} else if !h.isInline() {
+	if !h.isInline() {
 		h.big().Expiries(f)
+	} else if first := h.nextExpiry(); first != 0 && f(first) {
+		h.all(func(_, _ []byte, at int64) bool { return at <= first || f(at) })
 	}
 }
 
@@ -114,7 +114,10 @@ func (db *DB) expireFields(key []byte, e entry, max int) (int, entry) {
 	ks := db.ks
 	h := Hash{value{db: db, key: key, e: e}}
 	due := func() bool {
-		next := h.nextExpiry()
+		if h.timed() {
+			return db.timedHashes.due(h.e, ks.now)
+		}
+		next := h.big().NextExpiry()
 		return next != 0 && next < ks.now
 	}
 	if !due() {
@@ -148,7 +151,8 @@ func (h *Hash) nextField() []byte {
 		return h.big().NextField()
 	}
 	ks, b := h.db.ks, h.inline()
-	ks.fieldCopy = compact.Get(b, compact.First(b)).AppendTo(ks.fieldCopy[:0])
+	_, off := firstExpiry(b)
+	ks.fieldCopy = compact.Get(b, off).AppendTo(ks.fieldCopy[:0])
 	return ks.fieldCopy
 }
 

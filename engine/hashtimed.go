@@ -1,49 +1,42 @@
 package engine
 
 // An inline hash whose fields can expire has the kind kindHashTimed. Its value is a compact sequence of triples: field, value, and the
-// expiry in unix ms or 0. They are in the order of their expiries, and those without one come last. Since store format 10.
+// expiry in unix ms or 0. They are in the order of insertion. Since store format 10.
 
 import (
 	"errors"
-	"math"
 
 	"github.com/evald/evald/engine/compact"
 )
 
-// tripleExpiry returns the expiry of the field at off, and the offset of the next field or -1.
-func tripleExpiry(b []byte, off int) (at int64, next int) {
-	off = compact.Next(b, compact.Next(b, off))
-	return compact.Get(b, off).Int(), compact.Next(b, off)
-}
+// maxTimedFields bounds the time in which all fields expire, because each is found by a pass over the others.
+const maxTimedFields = 128
 
-// firstExpiry returns the earliest expiry of the triples, or 0. The zeros of a new block count as no triples.
-func firstExpiry(b []byte) (at int64) {
-	if compact.Len(b) > 0 {
-		at, _ = tripleExpiry(b, compact.First(b))
-	}
-	return at
-}
+// expiryOffset returns where the field at off has its expiry.
+func expiryOffset(b []byte, off int) int { return compact.Next(b, compact.Next(b, off)) }
 
-// triplesBefore returns how many triples expire before when, and the offset of the next one or -1.
-func triplesBefore(b []byte, when int64) (n, off int) {
-	for off = compact.First(b); off >= 0; n++ {
-		at, next := tripleExpiry(b, off)
-		if at == 0 || at >= when {
-			break
+// firstExpiry returns the earliest expiry of the triples, or 0, and the offset of its field. The zeros of a new block count as no triples.
+func firstExpiry(b []byte) (first int64, field int) {
+	off := compact.First(b)
+	for range compact.Len(b) / 3 {
+		last := expiryOffset(b, off)
+		if at := compact.Get(b, last).Int(); at != 0 && (first == 0 || at < first) {
+			first, field = at, off
 		}
-		off = next
+		off = compact.Next(b, last)
 	}
-	return n, off
+	return first, field
 }
 
-// insertTriple adds a field that b does not have.
-func insertTriple(b, field, val []byte, at int64) []byte {
-	if at != 0 {
-		if _, off := triplesBefore(b, at); off >= 0 {
-			return compact.InsertBefore(compact.InsertBefore(compact.InsertIntBefore(b, off, at), off, val), off, field)
+// triplesBefore returns how many triples expire before when.
+func triplesBefore(b []byte, when int64) (n int) {
+	for off := compact.First(b); off >= 0; off = compact.Next(b, off) {
+		off = expiryOffset(b, off)
+		if at := compact.Get(b, off).Int(); at != 0 && at < when {
+			n++
 		}
 	}
-	return compact.AppendInt(compact.Append(compact.Append(b, field), val), at)
+	return n
 }
 
 var errBadTriples = errors.New("bad expiries of a hash's fields")
@@ -55,18 +48,11 @@ func validTriples(b []byte) error {
 	if n := compact.Len(b); n == 0 || n%3 != 0 {
 		return errBadTriples
 	}
-	last := int64(0)
 	for off := compact.First(b); off >= 0; off = compact.Next(b, off) {
-		off = compact.Next(b, compact.Next(b, off))
-		e := compact.Get(b, off)
-		at := e.Int()
-		if at == 0 {
-			at = math.MaxInt64
-		}
-		if !e.IsInt() || at < last || e.Int() >= maxFieldExpiry {
+		off = expiryOffset(b, off)
+		if e := compact.Get(b, off); !e.IsInt() || uint64(e.Int()) >= maxFieldExpiry {
 			return errBadTriples
 		}
-		last = at
 	}
 	return nil
 }
@@ -87,14 +73,13 @@ func (h *Hash) putTimed(field, val []byte, at int64) (created, ok bool) {
 	}
 	off := compact.Find(b, compact.First(b), field, 2)
 	if off < 0 {
-		b = insertTriple(b, field, val, at)
-	} else if old, _ := tripleExpiry(b, off); old == at {
-		b = compact.Replace(b, compact.Next(b, off), val)
+		b = compact.AppendInt(compact.Append(compact.Append(b, field), val), at)
 	} else {
-		b = insertTriple(compact.Delete(b, off, 3), field, val, at)
+		b = compact.ReplaceInt(b, expiryOffset(b, off), at)
+		b = compact.Replace(b, compact.Next(b, off), val)
 	}
 	ks, n := h.db.ks, compact.Len(b)/3
-	if !ks.fitsMedium(n, ks.Limits.HashMaxListpackEntries, len(b)) {
+	if n > maxTimedFields || !ks.fitsMedium(n, ks.Limits.HashMaxListpackEntries, len(b)) {
 		return false, false
 	}
 	h.setMedium(kindHashTimed, b, ks.Limits.outgrowsHash(n, max(len(field), len(val))))
@@ -121,7 +106,10 @@ func (h *timedHashes) update(e entry) {
 	}
 }
 
-func (h *timedHashes) follow(e entry) { h.schedule(e, firstExpiry(entryValue(e))) }
+func (h *timedHashes) follow(e entry) {
+	first, _ := firstExpiry(entryValue(e))
+	h.schedule(e, first)
+}
 
 // schedule sets the time of e, which is of kindHashTimed. 0 takes it out of the heap.
 func (h *timedHashes) schedule(e entry, when int64) {
@@ -142,6 +130,19 @@ func (h *timedHashes) schedule(e entry, when int64) {
 	}
 }
 
+// due reports whether a field of e, which is of kindHashTimed, expires before now.
+func (h *timedHashes) due(e entry, now int64) bool {
+	i := blockTimerOf(e).index()
+	if i < 0 {
+		return false
+	}
+	first := h.items.At(i).when
+	if first == Never { // parked
+		first, _ = firstExpiry(entryValue(e))
+	}
+	return first < now
+}
+
 // replaced notes that block c has taken the place of e, which is of kindHashTimed. The value of c may not be written yet.
 func (h *timedHashes) replaced(e, c entry) {
 	t := blockTimerOf(e)
@@ -155,7 +156,8 @@ func (h *timedHashes) replaced(e, c entry) {
 
 // check verifies the place of e, which is of kindHashTimed. An idle entry may be parked.
 func (h *timedHashes) check(e entry, idle bool) error {
-	i, first := blockTimerOf(e).index(), firstExpiry(entryValue(e))
+	i := blockTimerOf(e).index()
+	first, _ := firstExpiry(entryValue(e))
 	if i < 0 && first == 0 {
 		return nil
 	}

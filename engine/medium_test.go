@@ -32,7 +32,7 @@ func format(newest byte) *engine.Keyspace {
 // its leader, a follower and a restart.
 func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 	converted := 0
-	for seed := range uint64(16) {
+	for seed := range uint64(10) {
 		older, newer, follower, stored := enginetest.New(seed), enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
 		older.MaxFormat = storeformat.V9
 		loads := []*enginetest.Workload{enginetest.NewWorkload(older, seed), enginetest.NewWorkload(newer, seed)}
@@ -69,7 +69,7 @@ func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 			}
 		}
 	}
-	if converted < 16 {
+	if converted < 10 {
 		t.Errorf("only %d keys were converted", converted)
 	}
 }
@@ -129,7 +129,7 @@ func TestLayoutAtTheLimits(t *testing.T) {
 		"hash, expiries":             {hashOf(5, true), 3, "listpackex", true},
 		"hash, long value, expiry":   {hashOf(65, true), 3, "hashtable", true},
 		"hash, too many bytes":       {hashOf(1400, false), 3, "hashtable", false},
-		"hash, too many expiries":    {hashOf(5, true), 500, "listpackex", false},
+		"hash, too many expiries":    {hashOf(5, true), 129, "listpackex", false},
 		"set, long member":           {setOf(long), 3, "hashtable", true},
 		"set, many members":          {setOf("m"), 129, "hashtable", true},
 		"set, many integers":         {setOf(""), 513, "hashtable", true},

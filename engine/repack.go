@@ -4,7 +4,6 @@ package engine
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/evald/evald/engine/compact"
@@ -44,6 +43,11 @@ func (ks *Keyspace) mediumFormOf(o object) (m mediumForm, ok bool) {
 }
 
 func (m *mediumForm) fromHash(h *bigHash) bool {
+	if m.kind = KindHashCompact; h.packed || h.Expiring() > 0 {
+		if m.kind = kindHashTimed; h.Len() > maxTimedFields {
+			return false
+		}
+	}
 	fields, size := make([]rdb.Field, 0, 16), 0
 	h.All(func(field, val []byte, at int64) bool {
 		size += compact.SizeOf(field) + compact.SizeOf(val)
@@ -53,12 +57,7 @@ func (m *mediumForm) fromHash(h *bigHash) bool {
 	if size > maxMedium {
 		return false
 	}
-	slices.SortFunc(fields, func(a, b rdb.Field) int {
-		return cmp.Or(cmp.Compare(uint64(a.ExpireAt-1), uint64(b.ExpireAt-1)), bytes.Compare(a.Name, b.Name)) // 0 sorts last
-	})
-	if m.kind = KindHashCompact; h.packed || h.Expiring() > 0 {
-		m.kind = kindHashTimed
-	}
+	slices.SortFunc(fields, func(a, b rdb.Field) int { return bytes.Compare(a.Name, b.Name) })
 	if h.packed {
 		m.flags = 0
 	}

@@ -87,8 +87,8 @@ func (s *Set) addInline(m []byte) bool {
 	size := s.size()
 	if ints {
 		b = ks.scratch[:0]
-		for member := range s.ints() {
-			b = compact.AppendInt(b, member)
+		for i := range n - 1 {
+			b = compact.AppendInt(b, intset.At(s.inline(), i))
 		}
 		size = len(b)
 	}

@@ -277,7 +277,7 @@ func (db *DB) park(e entry) {
 	if entryHas(e, flagTTL) {
 		db.heap(e).change(entryHeapIndex(e), timerOf(e), Never)
 	}
-	if entryKind(e) == kindHashTimed && firstExpiry(entryValue(e)) != 0 {
+	if entryKind(e) == kindHashTimed && blockTimerOf(e).index() >= 0 {
 		db.timedHashes.schedule(e, Never)
 	}
 	if entryKind(e) == KindHashBig {

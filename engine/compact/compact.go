@@ -169,12 +169,6 @@ func AppendFloat(b []byte, f float64) []byte { it := floatItem(f); return splice
 // InsertBefore adds s before the element at off; -1 or len(b) means at the end.
 func InsertBefore(b []byte, off int, s []byte) []byte { it := itemOf(s); return splice(b, off, 0, &it) }
 
-// InsertIntBefore is InsertBefore for an integer.
-func InsertIntBefore(b []byte, off int, v int64) []byte {
-	it := intItem(v)
-	return splice(b, off, 0, &it)
-}
-
 // InsertFloatBefore is InsertBefore for a float.
 func InsertFloatBefore(b []byte, off int, f float64) []byte {
 	it := floatItem(f)
@@ -184,6 +178,12 @@ func InsertFloatBefore(b []byte, off int, f float64) []byte {
 // Replace stores s in place of the element at off.
 func Replace(b []byte, off int, s []byte) []byte {
 	it := itemOf(s)
+	return splice(b, off, after(b, off)-off, &it)
+}
+
+// ReplaceInt is Replace for an integer.
+func ReplaceInt(b []byte, off int, v int64) []byte {
+	it := intItem(v)
 	return splice(b, off, after(b, off)-off, &it)
 }
 

@@ -2,12 +2,12 @@ package compact
 
 // Names of earlier releases.
 
-// ReplaceInt is Replace for an integer.
+// InsertIntBefore is InsertBefore for an integer.
 //
-// Deprecated: use Replace.
-func ReplaceInt(b []byte, off int, v int64) []byte {
+// Deprecated: use InsertBefore.
+func InsertIntBefore(b []byte, off int, v int64) []byte {
 	it := intItem(v)
-	return splice(b, off, after(b, off)-off, &it)
+	return splice(b, off, 0, &it)
 }
 
 // ReplaceFloat is Replace for a float.
