@@ -272,7 +272,7 @@ func (ks *Keyspace) detach(f *accessSets) bool {
 				return false
 			}
 		case touchFlush, touchSwap, touchRows:
-			if f.wrote || f.wroteAll {
+			if (f.wrote || f.wroteAll) && !t.single { // a single row comes with the touch of its key
 				return false
 			}
 		}

@@ -181,6 +181,21 @@ func TestLayoutAtTheLimits(t *testing.T) {
 	}
 }
 
+func TestConversionDeletesTheRowOfAFieldThatWasJustRemoved(t *testing.T) {
+	ks, stored := format(storeformat.V9), &enginetest.Rows{}
+	hashOf(65, false).add(ks, 0, 3)
+	ks.EncodeTurn(stored)
+	withUndo(ks, func() {
+		h, _ := ks.DB(0).HashForUpdate(theKey)
+		h.Delete([]byte("1"))
+	})
+	ks.MaxFormat = 0
+	withUndo(ks, func() { ks.Repack() })
+	if ks.EncodeTurn(stored); elementRows(stored) != 0 {
+		t.Errorf("%d rows of elements are left", elementRows(stored))
+	}
+}
+
 func TestMediumSortedSetKeepsTheSignOfZero(t *testing.T) {
 	ks := format(storeformat.V10)
 	sortedSetOf("m").add(ks, 0, 128)

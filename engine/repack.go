@@ -140,7 +140,12 @@ func (ks *Keyspace) Repacking() bool {
 // Repack stores some more big collections as one block if they fit, and returns how many. The caller surrounds it with a unit of its own.
 // Their values stay, so WATCH, triggers, views and the change feed see nothing.
 func (ks *Keyspace) Repack() (n int) {
-	p := &ks.repack
+	p, changed := &ks.repack, map[uint32]bool{}
+	for i := range ks.turn.touches.Len() {
+		if t := ks.turn.touches.At(i); t.kind == touchElement {
+			changed[t.obj] = true
+		}
+	}
 	for work := 0; work < repackWork && p.next < ks.objects.slots.Len(); work++ {
 		i := uint32(p.next)
 		p.next++
@@ -151,11 +156,28 @@ func (ks *Keyspace) Repack() (n int) {
 		work += 32 + min(o.v.length(), repackWork)
 		if m, ok := ks.mediumFormOf(o.v); ok {
 			ks.byID[o.owner].repack(i, m)
+			if o.v.length() <= fewRows && o.rows == elementRows && !changed[i] { // else it may have rows of removed elements
+				ks.deleteRowsSingly(o)
+			}
 			n++
 		}
 	}
 	p.done = p.next >= ks.objects.slots.Len()
 	return n
+}
+
+// fewRows is how many deletions cost the store less than one of a range, for which Pebble reads the index of a table.
+const fewRows = 32
+
+// deleteRowsSingly replaces the range deletion of o, which must be the last touch.
+func (ks *Keyspace) deleteRowsSingly(o *objectSlot) {
+	ks.turn.touches.At(ks.turn.touches.Len() - 1).single = true
+	b := &ks.rowBuf
+	o.v.elements(func(sub, _ []byte) bool {
+		b.key = append(o.home.rowPrefix(b.key[:0], o.id), sub...)
+		ks.record(touch{kind: touchRows, single: true, name: ks.save(b.key)})
+		return true
+	})
 }
 
 // repack replaces object i by m.

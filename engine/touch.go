@@ -40,7 +40,7 @@ type touch struct {
 	made    bool   // entry: the key was absent
 	mute    bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
 	part    bool   // entry: prev holds the part of a large string that changes, see changePart
-	single  bool   // removed object: its only row is the prefix itself, so it needs no range delete
+	single  bool   // removed object, rows: only the row that is the prefix itself goes, which needs no range delete
 	cause   Cause  // see blame
 	obj     uint32 // object index
 	expiry  bool   // entry of a big module value: only its expiry changes

@@ -8,7 +8,7 @@ import (
 	"github.com/evald/evald/engine"
 )
 
-// repackPause is the time between two steps, in ms. It leaves the store time for their range deletions.
+// repackPause is the time between two steps, in ms. It leaves the store time for their rows.
 const repackPause = 2
 
 // A repacker paces engine.Keyspace.Repack. It also runs above maxmemory, because it frees memory.

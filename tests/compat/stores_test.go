@@ -94,6 +94,17 @@ func TestStores(t *testing.T) {
 	}
 }
 
+func TestCollectionsOfFormat9AreConverted(t *testing.T) {
+	for _, f := range []fixture{"store-9", "raft-9"} {
+		p, c := f.open(t, proctest.Build(t), f.extract(t), time.Hour)
+		proctest.Await(t, "the conversion", func() bool { return strings.Contains(p.Log(), "Converted collections") })
+		c.Want("skiplist", "OBJECT ENCODING big:zset")
+		if size, _ := strconv.Atoi(c.Do("MEMORY USAGE big:zset").Text); size == 0 || size > 1000 {
+			t.Errorf("%s: a sorted set of 140 numbers takes %d bytes", f, size)
+		}
+	}
+}
+
 // The compaction rules of 0.3.0 have no ids.
 func TestRuleOfFormat7FollowsItsSeries(t *testing.T) {
 	f := fixture("store-7")
