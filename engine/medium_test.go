@@ -272,6 +272,30 @@ func TestFieldsExpireAfterCompaction(t *testing.T) {
 	}
 }
 
+// A trigger sees the expiry of a field apart from the write that has found it.
+func TestVersionBetweenAnExpiryAndAWrite(t *testing.T) {
+	ks := format(storeformat.V10)
+	hashOf(5, true).add(ks, 0, 1)
+	hashOf(5, false).add(ks, 1, 2)
+	ks.BeginTurn(3e15)
+	withUndo(ks, func() {
+		hashOf(5, false)(ks.DB(0), 2)
+		h := ks.NewHistory()
+		h.Watch = func(int, []byte) int { return 1 }
+		h.Open(0)
+		h.Read()
+		key, v, fields := h.Key(ks.DB(0), theKey), new(engine.Version), ""
+		expiry, _ := h.Next(key, 0)
+		v.Set(h, key, expiry.To)
+		for name := range v.Each {
+			fields += string(name)
+		}
+		if expiry.Cause != engine.ByExpiry || fields != "1" {
+			t.Errorf("after the step %+v the fields are %q, want 1", expiry, fields)
+		}
+	})
+}
+
 // A Redis replica gets only the changed elements.
 func TestFeedOfMediumCollections(t *testing.T) {
 	for _, s := range []shape{hashOf(5, true), hashOf(65, false), setOf(strings.Repeat("m", 64)), sortedSetOf(strings.Repeat("m", 64))} {

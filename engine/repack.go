@@ -156,7 +156,7 @@ func (ks *Keyspace) Repack() (n int) {
 		work += 32 + min(o.v.length(), repackWork)
 		if m, ok := ks.mediumFormOf(o.v); ok {
 			ks.byID[o.owner].repack(i, m)
-			if o.v.length() <= fewRows && o.rows == elementRows && !changed[i] { // else it may have rows of removed elements
+			if o.rows == elementRows && !changed[i] { // else it may have rows of removed elements
 				ks.deleteRowsSingly(o)
 			}
 			n++
@@ -166,10 +166,8 @@ func (ks *Keyspace) Repack() (n int) {
 	return n
 }
 
-// fewRows is how many deletions cost the store less than one of a range, for which Pebble reads the index of a table.
-const fewRows = 32
-
-// deleteRowsSingly replaces the range deletion of o, which must be the last touch.
+// deleteRowsSingly replaces the range deletion of o, which must be the last touch. Many of those would slow down the store: Pebble reads a
+// table's index for each, and all of them for each object of a snapshot.
 func (ks *Keyspace) deleteRowsSingly(o *objectSlot) {
 	ks.turn.touches.At(ks.turn.touches.Len() - 1).single = true
 	b := &ks.rowBuf
@@ -191,7 +189,8 @@ func (db *DB) repack(i uint32, m mediumForm) {
 	}
 	ks.record(t)
 	ks.dropObject(i)
-	row := headerRow{key: entryKey(e), kind: m.kind, flags: *entryMeta(e)&flagTTL | m.flags | flagDirty, expire: entryExpire(e), value: m.value}
+	flags := *entryMeta(e)&flagTTL | m.flags | flagDirty
+	row := headerRow{key: entryKey(e), kind: m.kind, flags: flags, expire: entryExpire(e), value: m.value}
 	c := row.entry(db.blocks, entryAccess(e))
 	db.swapBlock(e, c)
 	db.timedHashes.update(c)

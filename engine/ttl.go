@@ -96,18 +96,6 @@ func (h *timeHeap[T]) next() int64 {
 	return h.items.At(0).when
 }
 
-// countBefore returns how many items at and below index i are earlier than when.
-func (h *timeHeap[T]) countBefore(when int64, i int) int {
-	if i >= h.items.Len() || h.items.At(i).when >= when {
-		return 0
-	}
-	n := 1
-	for child := 4*i + 1; child <= 4*i+4; child++ {
-		n += h.countBefore(when, child)
-	}
-	return n
-}
-
 // expiryHeap orders a database's entries by expiry.
 type expiryHeap struct {
 	timeHeap[keyTimer]
