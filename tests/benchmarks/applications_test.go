@@ -6,6 +6,7 @@ package benchmarks
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +40,23 @@ func applications(t *testing.T) {
 	for _, c := range []measure.Config{{}, {Fsync: "everysec", Redis: []string{"--auto-aof-rewrite-percentage", "0"}}} {
 		for _, a := range allApplications() {
 			section(t, func(t *testing.T) { table.Row(a.compare(t, c.StartAll(t, releases...)), a.script, a.payload, c) }, a.script, a.payload, c)
+		}
+	}
+}
+
+// applicationsOnRaft compares the leaders of two groups.
+func applicationsOnRaft(t *testing.T) {
+	programs := slices.DeleteFunc(measure.Programs("previous"), func(p string) bool { return !measure.Find(t, p).Evald })
+	var leaders []*measure.Server
+	var names []string
+	for _, program := range programs {
+		leader := measure.Config{Fsync: "always"}.StartGroup(t, program)[0]
+		leaders, names = append(leaders, leader), append(names, leader.Name)
+	}
+	table := measure.NewTable("script | payload", names, measure.Lower("us").Paired())
+	for _, a := range allApplications() {
+		if measure.Selected(a.script, a.payload) {
+			table.Row(a.compare(t, leaders), a.script, a.payload)
 		}
 	}
 }

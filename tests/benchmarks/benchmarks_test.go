@@ -41,6 +41,7 @@ var benchmarks = map[string]func(*testing.T){
 	"patterns":     patterns,                                // server time per call of every function of the pattern library
 	"profile":      profile,                                 // regenerates default.pgo
 	"queries":      queries,                                 // vector and text queries: needs a python3 with numpy, hnswlib and redis-py
+	"raft-scripts": applicationsOnRaft,                      // the Raft leader's CPU time for the application scripts, against the previous release
 	"recovery":     startup,                                 // start with 1M and 10M keys on disk, against Redis loading its RDB file
 	"replication":  replication,                             // lag, cutover pauses and CPU cost of replication from and to Redis
 	"rest":         rest,                                    // CPU time of a call over HTTP, against an empty handler plus RESP

@@ -107,7 +107,8 @@ func (l *steadyLoad) value(least, most int) string {
 
 // write stores count sessions and pages, interleaved in their proportion. pick chooses one of so many keys, given the next in order.
 func (l *steadyLoad) write(s *measure.Server, count int, pick func(next, keys int) int) {
-	sha, pages := s.Do("SCRIPT LOAD", steadySession).Text, 0
+	const header = "#!lua flags=allow-oom\n" // Redis can refuse a write of a fast fill, although it has keys to evict
+	sha, pageSHA, pages := s.Do("SCRIPT LOAD", header+steadySession).Text, s.Do("SCRIPT LOAD", header+steadyWrite).Text, 0
 	stream(s, 100, count, func(i int) []string {
 		if pages*l.sessions.keys < (i-pages)*l.pages.keys {
 			key, value := "page:"+strconv.Itoa(pick(pages, l.pages.keys)), l.value(l.pages.least, l.pages.most)
@@ -115,7 +116,7 @@ func (l *steadyLoad) write(s *measure.Server, count int, pick func(next, keys in
 			if l.functions {
 				return []string{"FCALL", "cache_set_if_newer", "1", key, "1", value, dayMillis}
 			}
-			return []string{"SET", key, value, "PX", dayMillis}
+			return []string{"EVALSHA", pageSHA, "1", key, value}
 		}
 		id, value := strconv.Itoa(pick(i-pages, l.sessions.keys)), l.value(l.sessions.least, l.sessions.most)
 		if l.functions {
