@@ -30,7 +30,7 @@ func (db *DB) ZSetForUpdate(key []byte) (ZSet, error) {
 
 func (z *ZSet) small() bool { return z.e == nil || entryKind(z.e) == KindZSetCompact }
 
-func (z *ZSet) big() *zset.ZSet {
+func (z *ZSet) big() *zset.Sorted {
 	_, o := z.object()
 	return &o.(*bigZSet).z
 }
@@ -364,7 +364,7 @@ func (z *ZSet) RandomRank() int { return int(z.db.ks.random() % uint64(z.Len()))
 
 // bigZSet is a sorted set in pages. Row value: the score's bits, 8 bytes.
 type bigZSet struct {
-	z zset.ZSet
+	z zset.Sorted
 }
 
 func newBigZSet() *bigZSet { return &bigZSet{} }

@@ -3,13 +3,13 @@ package zset
 // A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it checks the order as it
 // goes, which leaves less work for the end.
 type Builder struct {
-	z     *ZSet
+	z     *Sorted
 	mixed bool // the members are not in order
 }
 
 // NewBuilder returns a builder with room for n members.
 func NewBuilder(n int) *Builder {
-	z := &ZSet{staged: make([]scored, 0, n)}
+	z := &Sorted{staged: make([]scored, 0, n)}
 	z.Reserve(n)
 	return &Builder{z: z}
 }
@@ -33,5 +33,5 @@ func (b *Builder) Finish() *ZSet {
 	}
 	z.tree.build(z.staged)
 	z.staged = nil
-	return z
+	return &ZSet{z}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Check returns the first broken invariant that it finds, or nil. It takes O(n log n).
-func (z *ZSet) Check() error {
+func (z *Sorted) Check() error {
 	t := &z.tree
 	if err := t.members.Check(); err != nil || z.Len() == 0 && t.leaves.Len() == 0 {
 		return err

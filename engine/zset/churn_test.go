@@ -15,7 +15,7 @@ import (
 func TestChurn(t *testing.T) {
 	r := rand.New(rand.NewPCG(testseed.First(), 1))
 	for _, span := range []int{400, 8000} {
-		var z ZSet
+		var z Sorted
 		if z.RankOfScore(1, true) != 0 || z.Check() != nil {
 			t.Fatal("the zero value is not an empty set")
 		}
@@ -60,7 +60,7 @@ func TestChurn(t *testing.T) {
 				p := m[(i+round%2)%len(m)] // in order, or nearly
 				b.Add([]byte(p.member), p.score)
 			}
-			same(t, b.Finish(), m)
+			same(t, b.Finish().Sorted, m)
 		}
 		for want, view := range views {
 			if string(view) != want {

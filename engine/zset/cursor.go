@@ -11,7 +11,7 @@ type Cursor struct {
 }
 
 // Seek returns a cursor at a rank; it is not Valid if there is none.
-func (z *ZSet) Seek(rank int) Cursor {
+func (z *Sorted) Seek(rank int) Cursor {
 	if rank < 0 || rank >= z.Len() {
 		return Cursor{}
 	}

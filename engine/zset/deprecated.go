@@ -21,7 +21,7 @@ func NewEntry(member []byte, score float64) dict.Entry {
 // Fill gives an empty set its members. entries are from NewEntry, each member once.
 //
 // Deprecated: use Stage and Index.
-func (z *ZSet) Fill(entries []dict.Entry) {
+func (z *Sorted) Fill(entries []dict.Entry) {
 	if z.Len() > 0 {
 		panic("zset: Fill of a set that is not empty")
 	}
@@ -35,13 +35,13 @@ func (z *ZSet) Fill(entries []dict.Entry) {
 // All scores must be equal.
 //
 // Deprecated: use Seek with a rank.
-func (z *ZSet) SeekLex(min []byte, exclusive bool) Cursor {
+func (z *Sorted) SeekLex(min []byte, exclusive bool) Cursor {
 	return z.Seek(z.RankOfLex(min, exclusive))
 }
 
 // SeekScore returns a cursor at the first member with a score of at least min or, with exclusive, above min.
 //
 // Deprecated: use Seek with a rank.
-func (z *ZSet) SeekScore(min float64, exclusive bool) Cursor {
+func (z *Sorted) SeekScore(min float64, exclusive bool) Cursor {
 	return z.Seek(z.RankOfScore(min, exclusive))
 }

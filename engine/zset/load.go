@@ -14,7 +14,7 @@ import (
 
 // Stage adds a member, which must be new, as part of a bulk load. Until Index, only Stage, Reserve and MemUsage may be called.
 // Members may come in any order; the set's order is fastest, and then byte order.
-func (z *ZSet) Stage(member []byte, score float64) {
+func (z *Sorted) Stage(member []byte, score float64) {
 	mustBeNumber(score)
 	if n := len(z.staged); n == cap(z.staged) {
 		z.staged = slices.Grow(z.staged, max(n, leafCap))
@@ -23,7 +23,7 @@ func (z *ZSet) Stage(member []byte, score float64) {
 }
 
 // Index completes a bulk load. If the set was not empty, it inserts the staged members one by one.
-func (z *ZSet) Index() {
+func (z *Sorted) Index() {
 	t, list := &z.tree, z.staged
 	z.staged = nil
 	t.members.Index()

@@ -17,14 +17,17 @@ import (
 	"reflect"
 )
 
-// ZSet is a sorted set. The zero value is an empty one.
-type ZSet struct {
+// Sorted is a sorted set. The zero value is an empty one.
+type Sorted struct {
 	tree   tree
 	staged []scored // members that wait for Index
 }
 
+// ZSet refers to a sorted set. Unlike Sorted it is comparable, as in earlier releases. See New.
+type ZSet struct{ *Sorted }
+
 // New returns an empty sorted set.
-func New() *ZSet { return new(ZSet) }
+func New() *ZSet { return &ZSet{new(Sorted)} }
 
 func mustBeNumber(score float64) {
 	if score != score {
@@ -33,16 +36,16 @@ func mustBeNumber(score float64) {
 }
 
 // Len returns the number of members.
-func (z *ZSet) Len() int { return z.tree.members.Len() }
+func (z *Sorted) Len() int { return z.tree.members.Len() }
 
 // Score returns the score of member, and whether it is there.
-func (z *ZSet) Score(member []byte) (float64, bool) {
+func (z *Sorted) Score(member []byte) (float64, bool) {
 	_, score, ok := z.tree.members.Find(member)
 	return score, ok
 }
 
 // Set gives member the score, adding it if it is new. It returns the score from before.
-func (z *ZSet) Set(member []byte, score float64) (old float64, existed bool) {
+func (z *Sorted) Set(member []byte, score float64) (old float64, existed bool) {
 	mustBeNumber(score)
 	e, old, existed := z.tree.members.Set(member, score)
 	if !existed {
@@ -54,7 +57,7 @@ func (z *ZSet) Set(member []byte, score float64) (old float64, existed bool) {
 }
 
 // Remove removes member and returns its score.
-func (z *ZSet) Remove(member []byte) (old float64, existed bool) {
+func (z *Sorted) Remove(member []byte) (old float64, existed bool) {
 	t := &z.tree
 	e, old, existed := t.members.Unlink(member)
 	if existed {
@@ -66,7 +69,7 @@ func (z *ZSet) Remove(member []byte) (old float64, existed bool) {
 
 // DeleteRange removes the members of ranks from to to, both included. It calls fn, if that is not nil, for
 // each before. The member that fn is given stays valid.
-func (z *ZSet) DeleteRange(from, to int, fn func(member []byte, score float64)) {
+func (z *Sorted) DeleteRange(from, to int, fn func(member []byte, score float64)) {
 	from, to = max(from, 0), min(to, z.Len()-1)
 	for left := to - from + 1; left > 0; {
 		left -= z.tree.removeRun(from, left, fn)
@@ -74,7 +77,7 @@ func (z *ZSet) DeleteRange(from, to int, fn func(member []byte, score float64)) 
 }
 
 // Rank returns how many members come before member.
-func (z *ZSet) Rank(member []byte) (int, bool) {
+func (z *Sorted) Rank(member []byte) (int, bool) {
 	e, score, ok := z.tree.members.Find(member)
 	if !ok {
 		return 0, false
@@ -85,17 +88,17 @@ func (z *ZSet) Rank(member []byte) (int, bool) {
 }
 
 // RankOfScore returns how many members have a score below score, or with afterEqual, at most score.
-func (z *ZSet) RankOfScore(score float64, afterEqual bool) int {
+func (z *Sorted) RankOfScore(score float64, afterEqual bool) int {
 	return z.rankOf(&probe{by: byScore, score: score, orEqual: afterEqual})
 }
 
 // RankOfLex returns how many members come before member in byte order, or with afterEqual, up to and
 // including it. It has a meaning only if all scores are equal.
-func (z *ZSet) RankOfLex(member []byte, afterEqual bool) int {
+func (z *Sorted) RankOfLex(member []byte, afterEqual bool) int {
 	return z.rankOf(&probe{by: byLex, member: member, orEqual: afterEqual})
 }
 
-func (z *ZSet) rankOf(pr *probe) int {
+func (z *Sorted) rankOf(pr *probe) int {
 	if z.Len() == 0 {
 		return 0
 	}
@@ -105,24 +108,24 @@ func (z *ZSet) rankOf(pr *probe) int {
 }
 
 // At returns the member of a rank, which must be in 0..Len()-1. The member is a view that stays valid.
-func (z *ZSet) At(rank int) (member []byte, score float64) {
+func (z *Sorted) At(rank int) (member []byte, score float64) {
 	c := z.Seek(rank)
 	return c.Member(), c.Score()
 }
 
 // Random returns a member, each with the same probability; the set must not be empty.
-func (z *ZSet) Random(rnd func() uint64) (member []byte, score float64) {
+func (z *Sorted) Random(rnd func() uint64) (member []byte, score float64) {
 	return z.At(int(rnd() % uint64(z.Len()))) // the bias is below n in 2^64
 }
 
 // Scan calls fn for the members at the cursor and returns the next one; see dict.Dict.Scan. fn may remove
 // members.
-func (z *ZSet) Scan(cursor uint64, fn func(member []byte, score float64)) uint64 {
+func (z *Sorted) Scan(cursor uint64, fn func(member []byte, score float64)) uint64 {
 	return z.tree.members.Scan(cursor, fn)
 }
 
 // All calls fn for every member in order until it returns false. fn must not change the set.
-func (z *ZSet) All(fn func(member []byte, score float64) bool) {
+func (z *Sorted) All(fn func(member []byte, score float64) bool) {
 	for c := z.Seek(0); c.Valid(); c.Next() {
 		if !fn(c.Member(), c.Score()) {
 			return
@@ -131,14 +134,14 @@ func (z *ZSet) All(fn func(member []byte, score float64) bool) {
 }
 
 // Reserve makes room in the table for n members in all.
-func (z *ZSet) Reserve(n int) { z.tree.members.Reserve(n) }
+func (z *Sorted) Reserve(n int) { z.tree.members.Reserve(n) }
 
 // Clone returns a copy. It calls yield, unless that is nil, with the bytes of each step.
-func (z *ZSet) Clone(yield func(bytes int)) ZSet {
+func (z *Sorted) Clone(yield func(bytes int)) Sorted {
 	t := z.tree
 	t.members, t.leaves, t.inners = t.members.Clone(yield), t.leaves.Clone(yield), t.inners.Clone(yield)
-	return ZSet{tree: t}
+	return Sorted{tree: t}
 }
 
 // MemUsage returns the bytes that the set takes, members included.
-func (z *ZSet) MemUsage() int { return int(reflect.TypeFor[ZSet]().Size()) + *z.tree.members.Mem() }
+func (z *Sorted) MemUsage() int { return int(reflect.TypeFor[Sorted]().Size()) + *z.tree.members.Mem() }

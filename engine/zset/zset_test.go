@@ -43,7 +43,7 @@ func (m *model) remove(member string) {
 }
 
 // same compares the whole set, both ways, with the model.
-func same(t testing.TB, z *ZSet, m model) {
+func same(t testing.TB, z *Sorted, m model) {
 	t.Helper()
 	if err := z.Check(); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func same(t testing.TB, z *ZSet, m model) {
 	}
 }
 
-func probeAll(t testing.TB, z *ZSet, m model, r *rand.Rand) {
+func probeAll(t testing.TB, z *Sorted, m model, r *rand.Rand) {
 	t.Helper()
 	for range 50 {
 		score := math.Round(r.Float64()*40) / 4
@@ -106,7 +106,7 @@ func probeAll(t testing.TB, z *ZSet, m model, r *rand.Rand) {
 func TestAgainstModel(t *testing.T) {
 	for _, span := range []int{5, 300, 6000} {
 		r := rand.New(rand.NewPCG(1, uint64(span)))
-		z, m := New(), model{}
+		z, m := New().Sorted, model{}
 		for step := range 5 * span {
 			member := fmt.Sprint("m", r.IntN(span))
 			if r.IntN(50) == 0 {
@@ -167,7 +167,7 @@ func TestOrders(t *testing.T) {
 	}
 	for fill, f := range orders {
 		for empty, g := range orders {
-			z := New()
+			z := New().Sorted
 			for i := range n {
 				z.Set(fmt.Append(nil, f(i)), float64(f(i)))
 			}
@@ -192,7 +192,7 @@ func TestOrders(t *testing.T) {
 }
 
 func TestLex(t *testing.T) {
-	z := New()
+	z := New().Sorted
 	var members []string
 	for i := range 3000 {
 		members = append(members, fmt.Sprintf("%x", i*7))
@@ -213,7 +213,7 @@ func TestLex(t *testing.T) {
 }
 
 func TestZeroInfinityNaN(t *testing.T) {
-	z := New()
+	z := New().Sorted
 	z.Set([]byte("b"), 0)
 	z.Set([]byte("a"), math.Copysign(0, -1))
 	z.Set([]byte("c"), math.Inf(-1))
@@ -241,7 +241,7 @@ func TestZeroInfinityNaN(t *testing.T) {
 func FuzzAgainstModel(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{1, 7, 13, 100, 200, 201, 202, 255, 33, 90}, 100))
 	f.Fuzz(func(t *testing.T, ops []byte) {
-		z, m := New(), model{}
+		z, m := New().Sorted, model{}
 		for i, op := range ops {
 			member := fmt.Sprint(int(op&63) * (i%5 + 1))
 			switch {
@@ -264,7 +264,7 @@ func FuzzAgainstModel(f *testing.F) {
 }
 
 func TestRandomAndScan(t *testing.T) {
-	z := New()
+	z := New().Sorted
 	for i := range 500 {
 		z.Set(fmt.Append(nil, i), float64(i))
 	}
@@ -287,8 +287,8 @@ func TestRandomAndScan(t *testing.T) {
 	}
 }
 
-func filled(n int) (*ZSet, [][]byte) {
-	z, members := New(), make([][]byte, n)
+func filled(n int) (*Sorted, [][]byte) {
+	z, members := New().Sorted, make([][]byte, n)
 	for i := range members {
 		members[i] = fmt.Appendf(nil, "m%09d", i)
 	}
@@ -340,7 +340,7 @@ func TestFillGivesTheSameSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for _, n := range []int{0, 1, leafCap - 1, leafCap, leafCap + 1, 500, leafCap*innerCap + 1, leafCap * innerCap * 2, 20000} {
 		for _, shuffled := range []bool{false, true} {
-			set, filled := New(), New()
+			set, filled := New().Sorted, New()
 			var blocks []dict.Entry
 			for i := range n {
 				m, s := fmt.Appendf(nil, "member %06d", i), float64(r.IntN(n/3+1))-float64(n/6)
