@@ -34,7 +34,7 @@ func (s shape) fill() (c collection, add, remove func(i int)) {
 		set := new(paged.Set)
 		c, add, remove = set, func(i int) { set.Add(name(i)) }, func(i int) { set.Delete(name(i)) }
 	case "zset":
-		z := zset.New()
+		z := new(zset.Sorted)
 		c, add, remove = z, func(i int) { z.Set(name(i), float64(uint32(i*2654435761))) }, func(i int) { z.Remove(name(i)) }
 	default:
 		h := new(paged.Hash)
