@@ -21,6 +21,7 @@ type applier struct {
 	pool       pagePool
 	bases      []record  // in active, of the patches that gather has not got yet
 	flushing   int       // bytes of the buffer that is being flushed
+	carried    int       // bytes that arrived during the last flush
 	logged     int64     // bytes that the WAL has got since the last flush began
 	maxLog     int64     // commits wait while it has got more during that flush
 	maxBacklog int       // commits wait while more bytes have arrived since a flush became due
@@ -78,6 +79,7 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	}
 	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch+a.dropBases()
 	a.logged += int64(logged)
+	a.trimPool()
 	a.measure()
 	t.countRows(len(batch))
 	if a.due() {
@@ -211,11 +213,8 @@ func (t *Tables) applies() {
 			return
 		}
 		a.mu.Lock()
-		w.reset(a.capacity)
-		a.spare, a.flushing, a.applied, a.stuck = w, 0, number, false
-		if 16*cap(a.heads) > a.capacity {
-			a.heads = nil
-		}
+		a.recycle(w)
+		a.applied, a.stuck = number, false
 		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/batchrepr"
@@ -42,6 +43,24 @@ const (
 // resize sets the size at which the active buffer is flushed, within its bounds. mu is held.
 func (a *applier) resize(capacity int, live int64) {
 	a.capacity = min(max(capacity, leastBuffer, int(live/bufferShare)), a.limit)
+}
+
+// recycle keeps the memory of a flushed buffer and of its sort, as far as more rows of the same size will need it. mu is held.
+func (a *applier) recycle(w *writeBuffer) {
+	if 16*cap(a.heads) > a.capacity || cap(a.heads) > 8*w.rows {
+		a.heads = nil
+	}
+	w.reset(a.capacity)
+	a.spare, a.flushing, a.carried = w, 0, a.active.size
+}
+
+// trimPool drops the pages that the buffers will not need until the end of the next flush. When rows get smaller, their index takes the
+// place of those pages. mu is held.
+func (a *applier) trimPool() {
+	room := a.capacity + a.capacity/8 + a.carried - a.active.size - a.flushing
+	if keep := max(room, 0) / pageSize; keep < len(a.pool.free) {
+		a.pool.free = slices.Delete(a.pool.free, keep, len(a.pool.free))
+	}
 }
 
 // fixedOverhead is the memory of the executable, Go's runtime and the pools for large commands and replies.
