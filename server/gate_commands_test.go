@@ -184,12 +184,12 @@ func TestGateHoldsEveryChangedRead(t *testing.T) {
 		`EVAL "return redis.call('EXISTS', 'k')" 0`,
 		"FT.SEARCH i *", "FT.AGGREGATE i * LOAD 1 f", "FT.TAGVALS i f",
 		"TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "TS.MRANGE - + FILTER a=b"}
-	large := strings.Repeat("x", 100)
+	medium, large := strings.Repeat("x", 100), strings.Repeat("x", 5000)
 	cases := [][2]string{ // what is durable, and the write
 		{"PING", "SET k v"}, {"SET k v", "EXPIRE k 1000"}, {"SELECT 1; SET k v", "COPY k k DB 0"}, {"SELECT 1; SET k v", "SWAPDB 0 1"},
 		{"HSET k f " + large, "HSET k f v"}, {"XADD k 1 f v", "XGROUP CREATE k g 0"}, {"JSON.SET k $ [1]", "JSON.ARRAPPEND k $ 2"},
 		{"BF.ADD k a", "BF.ADD k 0"}, {"TS.ADD k 1 1 LABELS a b", "TS.ADD k 2 2"}, {"TS.ADD k 1 1 LABELS a b", "TS.ALTER k LABELS a c"},
-		{"VADD k VALUES 2 1 0 a", "VADD k VALUES 2 0 1 b"},
+		{"VADD k VALUES 2 1 0 a", "VADD k VALUES 2 0 1 b"}, {"HSET k f " + medium, "HSET k f v"},
 	}
 	for _, value := range []string{"HSET k f v", "TS.ADD k 1 1 LABELS a b"} { // both are also found through an index
 		for _, write := range []string{"SWAPDB 0 1", "FLUSHDB", "FLUSHALL", "FLUSHALL ASYNC", "DEL k", "MOVE k 1", "RENAME k other"} {

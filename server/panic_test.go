@@ -140,7 +140,7 @@ local long = string.rep('x', 50000)
 redis.call('mset', 'kept', 1, 'k', 'small', 'large', long)
 redis.call('rpush', 'list', 1, 2, 3)
 for i = 1, 300 do redis.call('hset', 'hash', i, i) redis.call('zadd', 'zset', i, i) end
-redis.call('hset', 'hash', 'long', string.rep('x', 100)) -- no small encoding holds it
+redis.call('hset', 'hash', 'long', string.rep('x', 5000)) -- too long for one block
 redis.call('zadd', 'zset', 1, string.rep('x', 100))
 redis.call('set', 'expiring', 1, 'EX', 1000)`
 

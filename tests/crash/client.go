@@ -37,7 +37,7 @@ redis.call('LPUSH', KEYS[4], ARGV[1])
 redis.call('LTRIM', KEYS[4], 0, 19)
 return ARGV[1]`
 
-// fillBig replaces a hash by one of 200 fields with the same number, which is stored in rows of its own.
+// fillBig replaces a hash by one of 200 fields with the same text. If that is long, the fields are stored in rows of their own.
 const fillBig = `
 redis.call('DEL', KEYS[1])
 for i = 1, 200 do redis.call('HSET', KEYS[1], 'field' .. i, ARGV[1]) end
@@ -127,12 +127,13 @@ func (c *client) next() *op {
 			m.zadd("multi:z", "n", n)
 		}}
 	case 9:
+		text := n + strings.Repeat(".", c.n%2*65)
 		return one(func(m *model) {
 			m.del("big")
 			for i := 1; i <= 200; i++ {
-				m.hset("big", "field"+strconv.Itoa(i), n)
+				m.hset("big", "field"+strconv.Itoa(i), text)
 			}
-		}, "EVAL", fillBig, "1", "big", n)
+		}, "EVAL", fillBig, "1", "big", text)
 	case 10:
 		if len(c.model.hashes["big"]) > 0 {
 			return one(func(m *model) { m.rename("big", "big2") }, "RENAME", "big", "big2")

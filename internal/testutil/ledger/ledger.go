@@ -67,7 +67,7 @@ func (l *Ledger) Step(do Do) error {
 	}
 	arm := []string{"FCALL", "ledger_arm", "1", slot, id, l.pick("0", "3", "50", "500", "100000000"), fate}
 	choices := [][]string{arm, arm, {"FCALL", "ledger_emit", "0"}, arm[:4], check(),
-		{"HSET", item, "state", state}, {"HSET", item, "state", state, "pad", strings.Repeat("p", 100)},
+		{"HSET", item, "state", state}, {"HSET", item, "state", state, "pad", strings.Repeat("p", 100+l.steps%2*4500)}, // medium or large
 		{"DEL", item}, {"RENAME", item, l.pick(items()...)}, {"PEXPIRE", item, l.pick("1", "5", "100000")},
 		{"HPEXPIRE", item, "2", "FIELDS", "1", "state"},
 		{"EVAL", "redis.call('HSET', KEYS[1], 'state', ARGV[1]) redis.call('DEL', KEYS[2]) " +
