@@ -125,3 +125,18 @@ func blocks(args []string) bool {
 	}
 	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "block") })
 }
+
+// fitAfterSort keeps the score -0 out of a key that SORT has read. The peers' SORT makes a small sorted set a skip list. In evald it stays
+// a listpack, which keeps no sign of zero.
+func (g *generator) fitAfterSort(args []string) bool {
+	if len(args) < 2 {
+		return true
+	}
+	if !slices.Contains(g.sorted, args[1]) {
+		if hasWord(args[:1], "SORT", "SORT_RO") {
+			g.sorted = append(g.sorted, args[1])
+		}
+		return true
+	}
+	return !hasWord(args[:1], "ZADD", "ZINCRBY") || !slices.Contains(args[2:], "-0")
+}

@@ -21,6 +21,7 @@ type generator struct {
 	inOrder  bool            // options keep the order of the syntax
 	serial   int             // of the newest stream ID
 	peer     redistest.Peer  // the server compared with
+	sorted   []string        // the keys that SORT has read
 }
 
 func newGenerator(seed uint64) *generator {
@@ -45,6 +46,9 @@ func (g *generator) setup() [][]string {
 	entries := g.pick("4", "16", "128")
 	for _, name := range []string{"hash-max-listpack-entries", "zset-max-listpack-entries", "set-max-intset-entries"} {
 		set(name, entries)
+	}
+	if g.peer == redistest.Redis88 || g.peer.Valkey { // with unequal limits, a stored set's encoding depends on the order of a hash table
+		set("set-max-listpack-entries", entries)
 	}
 	set("list-max-listpack-size", g.pick("-2", "4"))
 	if g.peer == redistest.Redis88 {
@@ -154,7 +158,7 @@ func (g *generator) command(specs []*command.Spec) []string {
 		if g.one(10) {
 			args[0] = strings.ToUpper(args[0])
 		}
-		if g.anything && !huge(args) || !g.anything && fit(args) && fitPeer(g.peer, args) {
+		if g.anything && !huge(args) || !g.anything && fit(args) && fitPeer(g.peer, args) && g.fitAfterSort(args) {
 			return args
 		}
 	}

@@ -169,8 +169,15 @@ func (r *rights) sameUser(admin *both, name string) error {
 		return fmt.Errorf("ACL LIST has no user %s", name)
 	}
 	rules := strings.Split(own[0].Elems[i].Text, " ")[2:]
-	redis, own, err := admin.do([][]string{{"ACL", "DELUSER", "copy"}, append([]string{"ACL", "SETUSER", "copy"}, rules...),
-		{"ACL", "GETUSER", name}, {"ACL", "GETUSER", "copy"}})
+	copyUser := func(c *connection, rules []string) ([]reply.Value, error) {
+		return c.do([][]string{{"ACL", "DELUSER", "copy"}, append([]string{"ACL", "SETUSER", "copy"}, rules...),
+			{"ACL", "GETUSER", name}, {"ACL", "GETUSER", "copy"}})
+	}
+	if own, err = copyUser(admin.own, rules); err != nil {
+		return err
+	}
+	// In a file, -@admin spares FT._LIST, which the peer does not have.
+	redis, err := copyUser(admin.redis, strings.Split(strings.ReplaceAll(strings.Join(rules, " "), " +ft._list", ""), " "))
 	switch {
 	case err != nil:
 		return err
