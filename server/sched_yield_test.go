@@ -56,7 +56,7 @@ func TestOthersAreServedBesideALongCommand(t *testing.T) {
 		set, hash, zset, list := []string{"SADD set"}, []string{"HSET hash"}, []string{"ZADD zset"}, []string{"RPUSH list"}
 		for i := range n {
 			set = append(set, fmt.Sprint("m", i))
-			hash = append(hash, fmt.Sprintf("f%d v%d", i, i))
+			hash = append(hash, fmt.Sprintf("f%d v%040d", i, i)) // COPY yields between pages
 			zset = append(zset, fmt.Sprintf("%d m%d", i*7919%n, i))
 			list = append(list, fmt.Sprint(i*7919%n))
 		}
