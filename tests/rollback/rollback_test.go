@@ -326,14 +326,16 @@ func (w *world) reopen() {
 	rows := &store{}
 	w.s.Do(func() { rows.Rows = w.store.Rows.Clone() })
 	again := start(w.t, rows, w.now)
-	got, faults := again.Check()
-	look := []string{"EVAL_RO", fingerprint, "0"}
-	d := differences(w.caller.do(look...), dial(w.t, again).do(look...))
+	const listLimit = "list-max-listpack-size" // DUMP follows it
+	reader, look := dial(w.t, again), []string{"EVAL_RO", fingerprint, "0"}
+	reader.do("CONFIG", "SET", listLimit, w.caller.do("CONFIG", "GET", listLimit).Elems[1].Text)
+	d := differences(w.caller.do(look...), reader.do(look...))
+	_, faults := again.Check()
 	again.Close()
 	for _, f := range faults {
 		w.t.Error("reopened: ", f)
 	}
-	if got != want {
+	if rows.loaded != want || d != "" {
 		w.t.Errorf("the reopened store has other data\n%s", d)
 	}
 }

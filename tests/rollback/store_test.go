@@ -14,6 +14,7 @@ import (
 type store struct {
 	enginetest.Rows
 	notify func()
+	loaded [32]byte // the digest right after Load. It covers the layout, which the server then changes for values that fit one block.
 
 	mu      sync.Mutex
 	durable uint64
@@ -23,7 +24,9 @@ type store struct {
 var _ server.Store = (*store)(nil)
 
 func (s *store) Load(ks *engine.Keyspace, _ func(done, total int) error) error {
-	return s.Rows.Load(ks)
+	err := s.Rows.Load(ks)
+	s.loaded = ks.Digest()
+	return err
 }
 
 func (s *store) Batch() engine.RowWriter { return &s.Rows }
