@@ -317,6 +317,14 @@ func differences(a, b reply.Value) string {
 	return out.String()
 }
 
+// acrossLoad removes from a fingerprint what a load recomputes: the encoding of a large hash whose fields expire.
+func acrossLoad(v reply.Value) reply.Value {
+	for i, e := range v.Elems {
+		v.Elems[i].Text = strings.Replace(e.Text, " listpackex ", " hashtable ", 1)
+	}
+	return v
+}
+
 // reopen loads a server from the rows and compares it.
 func (w *world) reopen() {
 	// A load drops the keys whose time is over: so does the turn that ends with the first of these commands.
@@ -329,7 +337,7 @@ func (w *world) reopen() {
 	const listLimit = "list-max-listpack-size" // DUMP follows it
 	reader, look := dial(w.t, again), []string{"EVAL_RO", fingerprint, "0"}
 	reader.do("CONFIG", "SET", listLimit, w.caller.do("CONFIG", "GET", listLimit).Elems[1].Text)
-	d := differences(w.caller.do(look...), reader.do(look...))
+	d := differences(acrossLoad(w.caller.do(look...)), acrossLoad(reader.do(look...)))
 	_, faults := again.Check()
 	again.Close()
 	for _, f := range faults {
