@@ -70,7 +70,7 @@ func (s *Store) start() {
 	if newest := s.applier.number; newest > s.applier.applied { // the start had no room to flush the WAL
 		s.done.Go(func() { s.recycle(newest) })
 	}
-	s.wal.writeBack = make(signal, 1)
+	s.wal.writeBack, s.beforeFlush = make(signal, 1), s.wal.SyncRotation
 	s.done.Go(s.writeBackLoop)
 	s.Tables.start(s.tick)
 	s.run.Go(s.commits)

@@ -35,6 +35,11 @@ func (t *Tables) flush(w *writeBuffer) error {
 	a, p := &t.applier, &t.pieces
 	a.applying.Lock()
 	defer a.applying.Unlock()
+	if t.beforeFlush != nil {
+		if err := t.beforeFlush(); err != nil {
+			return err
+		}
+	}
 	var rows []rowHead
 	rows, a.heads = w.sorted(a.heads)
 	ranges := newCoverage(w.ranges).union()

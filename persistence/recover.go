@@ -165,6 +165,11 @@ func (r *replayed) drop() error {
 // replay flushes the commits of the WAL. If the disk has no room for that, it leaves them in the write buffer, so that the server can
 // start, answer reads and take the deletions that make room.
 func (s *Store) replay(found logContents) error {
+	if found.log != nil {
+		if err := found.log.SyncRotation(); err != nil {
+			return err
+		}
+	}
 	w, fits := s.applier.active, true
 	flush := func(number uint64) error {
 		w.stamp(number, 0)

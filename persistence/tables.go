@@ -48,6 +48,8 @@ type Tables struct {
 	failing  func()      // wakes the goroutines that wait for the committer
 	stop     chan struct{}
 	done     sync.WaitGroup
+
+	beforeFlush func() error // wal.Log.SyncRotation; nil in a replica and during a start
 }
 
 // MembersRow is the row in which a Raft node keeps the members of its cluster. Open, for a single server, deletes it.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -28,7 +29,7 @@ type storeLog struct {
 	took      atomic.Int64               // ns that the newest sync took, 0 before the first
 	idleTimer atomic.Pointer[time.Timer] // logs a slow sync; nil while a sync uses it
 	slow      *time.Timer                // logs a slow write
-	dirty     atomic.Int64               // bytes appended since the last sync or write-back began
+	grown     atomic.Int64               // bytes appended since writeBack was sent
 	writeBack signal
 
 	newest uint64 // record at the last call of seal, which alone uses it
@@ -67,22 +68,29 @@ func (w *storeLog) append(s *Store, batch []byte) uint64 {
 	number, err := w.Append(wal.Record{Kind: wal.Commit, Data: batch})
 	s.must("write the WAL", err)
 	w.slow.Stop()
-	if w.dirty.Add(int64(len(batch))) >= writeBackBytes && Policy(s.policy.Load()) != Always {
-		w.dirty.Store(0)
+	if w.grown.Add(wal.Size(len(batch))) >= min(writeBackBytes, s.opts.LogBytes/32) {
+		w.grown.Store(0)
 		w.writeBack.send()
 	}
 	return number
 }
 
-// writeBackLoop is a goroutine that hands the WAL to the disk as it grows. Commits wait for the sync of a full WAL file, which would
-// otherwise have up to 64 MB to write: see make bench-overwrites.
+// writeBackLoop is a goroutine that hands the WAL to the disk as it grows, which keeps its syncs short, and prepares its rotation.
 func (s *Store) writeBackLoop() {
 	for {
 		select {
 		case <-s.stop:
 			return
 		case <-s.wal.writeBack:
+		}
+		if Policy(s.policy.Load()) != Always {
 			s.must("write the WAL", s.wal.WriteBack())
+		}
+		if s.headroom() <= 0 { // the remaining space is for deletions
+			continue
+		}
+		if err := s.wal.Prepare(); !errors.Is(err, syscall.ENOSPC) { // that only ends a wait for space when the store closes
+			s.must("prepare a WAL file", err)
 		}
 	}
 }
@@ -100,7 +108,6 @@ func (w *storeLog) sync(s *Store) {
 		slow.Reset(slowSync)
 	}
 	began := time.Now()
-	w.dirty.Store(0)
 	w.syncs.Add(1)
 	s.must("sync the WAL", w.Sync())
 	w.syncs.Add(-1)

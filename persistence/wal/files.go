@@ -77,67 +77,8 @@ func (l *Log) HasHead(id int, data []byte) bool { return bytes.HasPrefix(data, l
 
 func (l *Log) active() *file { return l.files[len(l.files)-1] }
 
-// next goes on in another file. The full one gets a record that names it. So a file that somebody deletes is missed.
-//
-// That record also says which records are needed. It is on disk before the next file is overwritten. Otherwise a crash could
-// leave a log that lacks records which it says are needed.
-func (l *Log) next() (*file, error) {
-	full := l.active()
-	if err := l.syncFull(full); err != nil {
-		return nil, err
-	}
-	f, err := l.vacant()
-	if err != nil {
-		return nil, err
-	}
-	unneeded := l.first
-	l.number++
-	says := Record{Kind: Next, Index: uint64(f.id), At: Place{Number: l.number}}
-	l.buf = l.appendRecord(l.buf[:0], &says)
-	if err := l.write(full, nil); err != nil {
-		return nil, err
-	}
-	if err := l.syncFull(full); err != nil {
-		return nil, err
-	}
-	l.unneeded = max(l.unneeded, unneeded)
-	l.inUse.Add(-f.end)
-	f.end, f.last = 0, 0
-	l.files = append(l.files, f)
-	l.o.Full(l.number)
-	return f, nil
-}
-
-func (l *Log) syncFull(f *file) error {
-	if err := f.SyncData(); err != nil {
-		return err
-	}
-	l.isSynced(l.number)
-	l.settle()
-	return nil
-}
-
-// vacant returns a file whose records are not needed, or a new one. It is not in files.
-func (l *Log) vacant() (*file, error) {
-	for _, f := range l.files {
-		l.highest = max(l.highest, f.id)
-	}
-	f := l.files[0]
-	if len(l.files) == 1 || f.last >= l.first || l.oversized(f) {
-		return l.createNext()
-	}
-	l.files = slices.Delete(l.files, 0, 1)
-	return f, nil
-}
-
 // oversized reports whether a large record has made a file grow. Such a file is not used again, so that its space returns.
 func (l *Log) oversized(f *file) bool { return f.size > 2*l.o.FileSize+int64(len(l.zeros)) }
-
-// createNext makes a file with a number that none has had since the log was opened. Release may still be removing such a file.
-func (l *Log) createNext() (*file, error) {
-	l.highest++
-	return l.create(l.highest)
-}
 
 // removable returns how many of the oldest files can go if the records before first are not needed. One stays for the next change
 // of files, because to overwrite a file is faster than to extend one. mu is held.
@@ -186,13 +127,13 @@ func (l *Log) remove(f *file) error {
 	return errors.Join(f.Close(), l.o.FS.Remove(l.path(f.id)))
 }
 
-// create makes a file without records, which replaces an old one of that name. The old one stays until the head of the new
+// create makes a file, which replaces an old one of that name. The old one stays until the head of the new
 // one is on disk.
-func (l *Log) create(id int) (*file, error) {
+func (l *Log) create(id int, records []byte) (*file, error) {
 	fresh := l.path(id) + ".new"
 	f, err := l.o.FS.Create(fresh, vfs.WriteCategoryUnspecified)
 	if err == nil {
-		_, err = f.Write(l.head(id))
+		_, err = f.Write(append(l.head(id), records...))
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err == nil {

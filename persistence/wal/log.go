@@ -59,8 +59,8 @@ type Log struct {
 	after    uint64
 	said     struct{ number, first uint64 } // the first record that has carried the present or an earlier value of first
 
-	// mu guards the fields below, and those of a release. It is held during a write, and during the syncs before a change of
-	// files.
+	// mu guards the fields below, and those of a release. It is held during a write, and during the syncs of a rotation that was
+	// not prepared.
 	mu      sync.Mutex
 	number  uint64  // of the newest record
 	files   []*file // in the order of their records. The last is written to
@@ -76,7 +76,7 @@ func New(o Options) *Log {
 	if o.Full == nil {
 		o.Full = func(uint64) {}
 	}
-	return &Log{o: o, zeros: make([]byte, max(4<<10, min(256<<10, o.FileSize/16)))}
+	return &Log{o: o, zeros: make([]byte, max(block, min(256<<10, o.FileSize/16)))}
 }
 
 // retained is how much memory the log keeps for the next records.
@@ -118,20 +118,35 @@ func (l *Log) Append(records ...Record) (number uint64, err error) {
 	return l.number, nil
 }
 
+// block is the unit in which file systems read and write.
+const block = 4 << 10
+
 // write writes buf at the end of f. A large record has only its header there, to spare memory, and its data is written too.
+//
+// A write that enters a new block fills the rest of it with zeros. To overwrite only a part, the kernel would first read the block, unless
+// the old content is still cached. That read waits behind the writes of compactions: see make bench NAME=steady-state.
 func (l *Log) write(f *file, large []byte) error {
-	n := int64(len(l.buf))
-	if _, err := f.WriteAt(l.buf, HeadSize+f.end); err != nil {
-		return err
-	}
+	at, n := HeadSize+f.end, int64(len(l.buf)+len(large))
+	end := at + n
 	if large != nil {
-		if _, err := f.WriteAt(large, HeadSize+f.end+n); err != nil {
+		head, tail := block-int(at+recordHeader)%block, len(large)-int(end%block)
+		l.buf = append(l.buf, large[:head]...)
+		if _, err := f.WriteAt(l.buf, at); err != nil {
 			return err
 		}
-		n += int64(len(large))
+		if _, err := f.WriteAt(large[head:tail], at+int64(len(l.buf))); err != nil {
+			return err
+		}
+		l.buf, at = append(l.buf[:0], large[tail:]...), end-end%block
+	}
+	if used := end % block; used > 0 && at <= end-used {
+		l.buf = append(l.buf, l.zeros[used:block]...)
+	}
+	if _, err := f.WriteAt(l.buf, at); err != nil {
+		return err
 	}
 	f.end, f.last = f.end+n, l.number
-	f.size = max(f.size, f.end)
+	f.size = max(f.size, at+int64(len(l.buf))-HeadSize)
 	l.inUse.Add(n)
 	if cap(l.buf) > retained {
 		l.buf = nil
@@ -172,7 +187,7 @@ func (l *Log) room(n int64) (*file, error) {
 	f := l.active()
 	if f.end > 0 && (f.end+n > l.o.FileSize || l.oversized(f)) {
 		var err error
-		if f, err = l.next(); err != nil {
+		if f, err = l.rotate(); err != nil {
 			return nil, err
 		}
 	}
@@ -188,19 +203,32 @@ func (l *Log) room(n int64) (*file, error) {
 // Sync returns when every record appended before is on disk. Any goroutine may call it.
 func (l *Log) Sync() error {
 	l.mu.Lock()
-	f, number, err := l.active(), l.number, l.err
+	full, f, number, err := l.unsyncedFull(), l.active(), l.number, l.err
 	if err != nil {
 		l.mu.Unlock()
 		return err
 	}
 	l.busy.Add(1)
 	l.mu.Unlock()
-	err = f.SyncData()
+	err = l.syncFiles(full, f, number)
 	l.busy.Add(-1)
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.fail(err)
+	}
+	return nil
+}
+
+// syncFiles puts the records up to number on disk. They end in active, and full may be nil.
+func (l *Log) syncFiles(full, active *file, number uint64) error {
+	if full != nil {
+		if err := full.SyncData(); err != nil {
+			return err
+		}
+	}
+	if err := active.SyncData(); err != nil {
+		return err
 	}
 	l.isSynced(number)
 	return nil

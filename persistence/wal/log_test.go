@@ -83,7 +83,7 @@ func (j *journal) reopen(o Options) (again *journal, oldest, newest uint64, err 
 
 // TestCrashes: after a power failure the log has everything that was synced and not released, and no gap.
 func TestCrashes(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(450) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		fs := vfs.NewCrashableMem()
 		j := newJournal(t, testOptions(fs))
@@ -91,9 +91,11 @@ func TestCrashes(t *testing.T) {
 		for crash := range 5 {
 			for range rng.IntN(60) {
 				var err error
-				switch rng.IntN(4) {
-				case 0, 1:
+				switch rng.IntN(4 + 2*int(seed%3)) {
+				case 0, 1, 4, 6:
 					err = j.add(1 + rng.IntN(4))
+				case 5, 7:
+					err = j.Prepare()
 				case 2:
 					err = j.Sync()
 					synced = len(j.places)

@@ -27,7 +27,7 @@ func (l *Log) Create(first uint64) error {
 	if err != nil {
 		return err
 	}
-	f, err := l.create(0)
+	f, err := l.create(0, nil)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (l *Log) scan() (runs []run, most stamps, err error) {
 			return nil, most, Damage(fmt.Sprintf("wal.%d belongs to another log", id))
 		}
 		in := &file{id: id}
-		l.files = append(l.files, in)
+		l.files, l.highest = append(l.files, in), id
 		err = l.stream(id, 0, math.MaxInt64, func(r Record, s stamps) {
 			most.synced, most.first = max(most.synced, s.synced), max(most.first, s.first)
 			n, at := r.At.Number, int64(r.At.offset)
@@ -232,9 +232,5 @@ func (l *Log) Open() error {
 		}
 	}
 	l.torn = nil
-	if err := l.active().SyncData(); err != nil { // a killed process may have left records that were never synced
-		return err
-	}
-	l.synced.Store(l.number)
-	return nil
+	return l.syncFiles(l.unsyncedFull(), l.active(), l.number) // a killed process may have left records that were never synced
 }

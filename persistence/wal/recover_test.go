@@ -35,6 +35,7 @@ func TestRestartsWithoutWrites(t *testing.T) {
 		for range 1 + rng.IntN(3) {
 			add(rng.IntN(3000))
 		}
+		check(l.SyncRotation())
 		first := l.Closed() + 1
 		fs = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * rng.IntN(2), RNG: rng})
 		for restart := range 3 {
