@@ -26,7 +26,7 @@ checks:
 benchmarks:
 	@echo "make bench NAME=name [PEERS=redis88,valkey91,previous] [ROWS=regexp] [ROUNDS=5] [TIME=1s] [SCALE=0.1]"
 	@echo "           [RATE=5000] [MODULE=] [BINARY=] [PREVIOUS=] [DOCS=yes]"
-	@awk -F '"|// ' '/^\t"[a-z-]+":/{printf "  %-14s%s\n", $$2, $$NF}' tests/benchmarks/benchmarks_test.go
+	@awk -F '"|// ' '/^\t"[a-z-]+":/{printf "  %-17s%s\n", $$2, $$NF}' tests/benchmarks/benchmarks_test.go
 run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	$(GO) build -ldflags "-w $(STAMP)" -o evald .
 	./evald serve
