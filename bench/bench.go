@@ -47,6 +47,9 @@ type Options struct {
 	// Progress, if set, is called from time to time, from one goroutine. step names what runs, and done of
 	// total requests are done. In a closed loop with a Duration, total is an estimate.
 	Progress func(step string, done, total int)
+	// Observe, if set, receives each measured latency, with the start of the round and the request's offset from it. Requests that are
+	// recorded together share a call. Calls are not concurrent, and delay the generator.
+	Observe func(round time.Time, offset, latency time.Duration)
 
 	Calls []Call // a weighted mix to measure instead of Workloads; its keys stay on the servers
 	// Replay, if set, has the requests in their order. Calls then only name the rows of the report, and the scripts to load.
@@ -285,6 +288,7 @@ func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
 		timeout: o.Timeout, rate: rate, tolerant: o.CountErrors, hist: newHistogram(3), lag: newHistogram(2),
 		seed: o.Seed + uint64(max(round, 0))<<32, // the same keys on all servers, others in each round
 	}
+	d.observer = o.Observe
 	if o.RandomArrivals {
 		d.arrivals = randomArrivals(d.seed, min(d.requests, maxArrivals))
 	}
@@ -405,6 +409,7 @@ type driver struct {
 	lag      *hdrhistogram.Histogram   // delay that the generator itself caused
 	calls    []*hdrhistogram.Histogram // per call, for a mix of several
 	timeline *timeline
+	observer func(round time.Time, offset, latency time.Duration)
 
 	done    atomic.Int64 // replies so far; read by watch
 	hist    *hdrhistogram.Histogram

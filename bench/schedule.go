@@ -122,6 +122,9 @@ func (d *driver) complete(b *batch, n int, now time.Duration) {
 func (d *driver) observe(start, end time.Duration, n int) {
 	record(d.hist, end-start, n)
 	d.timeline.add(start, end-start, n)
+	if d.observer != nil {
+		d.observer(d.start, start, end-start)
+	}
 }
 
 // abandon records the requests that an overloaded open loop never sent, with the time that they had waited at the
