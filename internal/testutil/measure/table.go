@@ -111,7 +111,7 @@ func Header(titles string) {
 // Row prints Line.
 func Row(cells ...any) { fmt.Println(Line(cells...)) }
 
-// Line formats a row. A float64 gets at least three digits, and a Ratio an x.
+// Line formats a row. A float64 gets at least three digits, and a Ratio an x. NaN is a dash.
 func Line(cells ...any) string { return "| " + strings.Join(format(cells), " | ") + " |" }
 
 func format(cells []any) (texts []string) {
@@ -131,6 +131,9 @@ func format(cells []any) (texts []string) {
 }
 
 func number(v float64) string {
+	if math.IsNaN(v) {
+		return "-"
+	}
 	if math.Abs(v) < 100 {
 		return strconv.FormatFloat(v, 'g', 3, 64)
 	}
