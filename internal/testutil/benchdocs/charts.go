@@ -74,11 +74,16 @@ func (c chart) draw(page string) (string, error) {
 	if c.mark > 0 {
 		fmt.Fprintf(&b, `<path d="M%.0f %dV%d" stroke="#52606d" stroke-dasharray="4 3"/>`+"\n", left+c.mark, top+6, y+4)
 	}
+	return svg(right, y+20, c.title, b.String()), nil
+}
+
+// svg gives a chart its own background, so that it is readable on a dark page too.
+func svg(width float64, height int, title, body string) string {
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" width="%.0[1]f" height="%[2]d"
  font-family="system-ui, sans-serif" font-size="14" fill="#1f2933">
 <title>%[3]s</title>
 <rect width="100%%" height="100%%" rx="8" fill="#ffffff"/>
 <text x="20" y="28" font-size="16" font-weight="600">%[3]s</text>
 %[4]s</svg>
-`, right, y+20, c.title, &b), nil
+`, width, height, title, body)
 }

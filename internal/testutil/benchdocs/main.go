@@ -10,6 +10,8 @@
 // The table gets the rows of every printed table that has these columns in this order. The regular expression after the colon is optional,
 // and selects rows. It sees all their printed cells, joined by ", ". The command, commit and machine are written below the table.
 //
+// A comment such as <!-- bench steady-state SCALE=8 --> takes only runs with that SCALE, which then leave the page's other tables alone.
+//
 // Nothing is written if the benchmark has failed, or if one of its tables would be empty.
 package main
 
@@ -54,6 +56,11 @@ func update(dir, output string) error {
 			continue
 		}
 		files[path] = page
+		if r.name == timelineName {
+			if files[filepath.Join(dir, timelineName+".svg")], err = drawTimeline(output); err != nil {
+				return fmt.Errorf("%s.svg: %w", timelineName, err)
+			}
+		}
 		if c, ok := charts[r.name]; ok {
 			if files[filepath.Join(dir, c.file)], err = c.draw(page); err != nil {
 				return fmt.Errorf("%s: %w", c.file, err)

@@ -56,6 +56,25 @@ func TestTableIsReplaced(t *testing.T) {
 	}
 }
 
+func TestScaleSelectsTheTable(t *testing.T) {
+	large := strings.Replace(start, "tls", "tls SCALE=8", 1)
+	for option, kept := range map[string]string{"ROUNDS=3": large, "SCALE=8": start, "SCALE=80": large} {
+		got, err := updated(t, start+end+large+end, strings.Replace(output, "ROUNDS=3", option, 1))
+		if err != nil || !strings.Contains(got, kept+end) {
+			t.Errorf("with %s the page is\n%s\nwith the error %v, want it to keep\n%s", option, got, err, kept)
+		}
+	}
+}
+
+func TestTimeline(t *testing.T) {
+	got, err := drawTimeline("| server | from second | window p99 ms | window max ms |\n|---|\n| a | 0 | 0.1 | 10 |\n| a | 6 | 10 | 1,000 |\n")
+	for _, want := range []string{`"246,202 569,137"`, `"246,137 569,72"`, ">1000 ms<", ">12 s<"} {
+		if err != nil || !strings.Contains(got, want) {
+			t.Errorf("the plot lacks %s (%v):\n%s", want, err, got)
+		}
+	}
+}
+
 func TestErrorLeavesThePage(t *testing.T) {
 	for want, c := range map[string]struct{ page, output string }{
 		"has not succeeded":  {start + end, strings.Replace(output, "ok  ", "FAIL", 1)},

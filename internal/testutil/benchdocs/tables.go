@@ -12,9 +12,10 @@ import (
 
 var (
 	captionLines = regexp.MustCompile("(?m)^Measured by `make bench NAME=([a-z-]+).*\n.+")
+	scaleOption  = regexp.MustCompile(` SCALE=[\d.]+`)
 	passed       = regexp.MustCompile(`(?m)^ok\s+\S+/tests/benchmarks\s`)
 	tableLines   = regexp.MustCompile(`(?m)^ *(\|.*\|)\n *\|---.*\n`) // a test's log is indented
-	place        = regexp.MustCompile(`(?m)^<!-- bench ([a-z-]+)(?:: (.*))? -->\n(\|.*\|)\n((?s).*?)<!-- end -->`)
+	place        = regexp.MustCompile(`(?m)^<!-- bench ([a-z-]+(?: SCALE=[\d.]+)?)(?:: (.*))? -->\n(\|.*\|)\n((?s).*?)<!-- end -->`)
 )
 
 // A run is the output of a benchmark that has succeeded.
@@ -30,6 +31,10 @@ func parseRun(output string) (run, error) {
 
 // fill returns the page with this run's tables, and whether it has any.
 func (r run) fill(page string) (text string, filled bool, err error) {
+	scaled := r.name + scaleOption.FindString(r.caption)
+	if slices.ContainsFunc(place.FindAllStringSubmatch(page, -1), func(m []string) bool { return m[1] == scaled }) {
+		r.name = scaled
+	}
 	text = place.ReplaceAllStringFunc(page, func(old string) string {
 		m := place.FindStringSubmatch(old)
 		name, pattern, header, body := m[1], m[2], m[3], m[4]
@@ -45,6 +50,9 @@ func (r run) fill(page string) (text string, filled bool, err error) {
 		lines := []string{comment, header, strings.Repeat("|---", len(cells(header))) + "|"}
 		for _, row := range rows {
 			lines = append(lines, "| "+strings.Join(row, " | ")+" |")
+		}
+		if name == timelineName {
+			lines = append(lines, "", "!["+timelineTitle+"]("+timelineName+".svg)")
 		}
 		filled = true
 		return strings.Join(append(lines, "", "<sub>"+r.caption+"</sub>", "<!-- end -->"), "\n")
