@@ -50,7 +50,6 @@ var benchmarks = map[string]func(*testing.T){
 	"search":       search,                                  // selective queries at two sizes, and writes without an index
 	"shapes":       shapes,                                  // memory per key of sessions, jobs, and each type just above its encoding limits
 	"shards":       in("shards", "TestMeasureShards"),       // speed and freeze time of slot moves, and two shards against two servers
-	"steady-state": steadyState,                             // latency, peak RSS and garbage collection of a full cache of 1 GB
 	"sweep":        in("sweep", "TestSweep"),                // CPU time of every data command
 	"throughput":   throughput,                              // scripts, GET, SET and application mixes; the default
 	"timeseries":   timeSeries,                              // CPU time and memory of time series: MODULE=redistimeseries.so
@@ -59,6 +58,10 @@ var benchmarks = map[string]func(*testing.T){
 	"types":        types,                                   // throughput of a read and a write of every type
 	"vector-sets":  vectorSets,                              // CPU time, recall and memory of vector sets
 	"waits":        waits,                                   // the longest wait of a lock beside bulk commands, growth, expiry and backups
+
+	"steady-rate":     steadyRate,     // the highest rate at which the load of steady-state has a p99 of 5 ms
+	"steady-state":    steadyState,    // latency, peak RSS and garbage collection of a full cache of 1 GB
+	"steady-timeline": steadyTimeline, // latency of that cache over ten minutes, with the peers' AOF rewrites
 }
 
 func TestBenchmark(t *testing.T) {

@@ -56,6 +56,10 @@ const (
 	steadyP999
 	steadyMax
 	steadyLag
+	steadyRewrites
+	steadyPause
+	steadySlow
+	steadyUnexplained
 	steadyCPU
 	steadyHits
 	steadyKeys
@@ -71,13 +75,15 @@ const (
 )
 
 func steadyState(t *testing.T) {
-	measure.Header("case | server | p50 ms | p99 ms | p99.9 ms | max ms | send lag p99 ms | CPU us | hits % | keys | evictions | used MB | " +
+	measure.Header("case | server | p50 ms | p99 ms | p99.9 ms | max ms | send lag p99 ms | " + controlColumns +
+		" | CPU us | hits % | keys | evictions | used MB | " +
 		"fragmentation MB | peak RSS MB | with fill MB | collections | mark ms | shortest gap ms | RSS / maxmemory | with fill | sizing rule")
 	for _, c := range steadyCases {
 		if !measure.Selected(c) {
 			continue
 		}
-		programs := slices.DeleteFunc(measure.Programs("redis88", "previous"), func(p string) bool { return !measure.Find(t, p).Evald && c.raft })
+		programs := slices.DeleteFunc(measure.Programs("redis88", "valkey91", "previous"),
+			func(p string) bool { return !measure.Find(t, p).Evald && c.raft })
 		for i, r := range measure.Alternate(measure.Rounds(1), programs, func(program string, round int) (values []float64) {
 			scope(t, func(t *testing.T) { values = c.round(t, program, uint64(round)) })
 			return values
@@ -87,12 +93,12 @@ func steadyState(t *testing.T) {
 	}
 }
 
-// cells has the medians of the rounds, but the highest of their peaks.
+// cells has the medians of the rounds, but the highest of their peaks and controlColumns.
 func (c steadyCase) cells(p measure.Program, r measure.Result) []any {
 	cells := []any{c, p.Name}
 	for metric, sample := range r {
 		switch {
-		case metric == steadyMax || metric == steadyPeak || metric == steadyFillPeak:
+		case metric == steadyMax || metric == steadyPeak || metric == steadyFillPeak, metric >= steadyRewrites && metric <= steadyUnexplained:
 			cells = append(cells, slices.Max(sample))
 		case metric >= steadyCollections && !p.Evald, metric > steadyCollections && r[steadyCollections].Median() == 0:
 			cells = append(cells, "-")
@@ -122,15 +128,38 @@ func (c steadyCase) start(t *testing.T, program string) []*measure.Server {
 	if c.raft {
 		return config.StartGroup(t, program)
 	}
-	return []*measure.Server{config.Start(t, program)}
+	s := config.Start(t, program)
+	if !s.Evald {
+		t.Cleanup(func() { s.Do("CONFIG SET appendonly no") }) // ends a rewrite, whose process would outlive the server
+	}
+	return []*measure.Server{s}
 }
 
-func (c steadyCase) round(t *testing.T, program string, round uint64) []float64 {
+// prepare fills a server and warms it up.
+func (c steadyCase) prepare(s *measure.Server, seed uint64) *steadyLoad {
 	percent := 100
 	if c.policy != "" {
 		percent = 150 // the payloads alone exceed maxmemory, so every server evicts, whatever its layout
 	}
-	nodes, load, v := c.start(t, program), newSteadyLoad(c.functions, percent), make([]float64, steadyMetrics)
+	load := newSteadyLoad(c.functions, percent)
+	load.fillCache(s)
+	if c.shift != 0 {
+		load.shift(s, c.shift)
+	}
+	load.fillCollections(s)
+	awaitBackground(s)
+	openLoop(s, load.calls(), min(measure.Time(time.Minute), 10*time.Second), seed)
+	return load
+}
+
+func awaitBackground(s *measure.Server) {
+	for busyInBackground(s) { // with gigabytes this outlasts proctest.Await
+		s.Do("BLPOP nothing 0.1")
+	}
+}
+
+func (c steadyCase) round(t *testing.T, program string, round uint64) []float64 {
+	nodes, v := c.start(t, program), make([]float64, steadyMetrics)
 	s, length := nodes[0], measure.Time(time.Minute)
 	takePeak := func() (mb float64) {
 		for _, node := range nodes {
@@ -139,23 +168,16 @@ func (c steadyCase) round(t *testing.T, program string, round uint64) []float64 
 		}
 		return mb
 	}
-	load.fillCache(s)
-	if c.shift != 0 {
-		load.shift(s, c.shift)
-	}
-	load.fillCollections(s)
-	for busyInBackground(s) { // with gigabytes this outlasts proctest.Await
-		s.Do("BLPOP nothing 0.1")
-	}
-	openLoop(s, load.calls(), min(length, 10*time.Second), 2*round+1)
+	load := c.prepare(s, 2*round+1)
 
 	fillPeak, evicted, logged := takePeak(), s.Number("evicted_keys"), len(s.Log())
-	r := openLoop(s, load.calls(), length, 2*round+2)
+	r := runControlled(s, loopOptions(load.calls(), length, 2*round+2))
 	v[steadyCollections], v[steadyMark], v[steadyGap] = collections(s.Log(), logged)
 	v[steadyPeak] = takePeak()
 	v[steadyFillPeak] = max(fillPeak, v[steadyPeak])
 	v[steadyP50], v[steadyP99], v[steadyP999], v[steadyMax] = r.P50/1e3, r.P99/1e3, r.P999/1e3, r.Max/1e3
 	v[steadyLag], v[steadyCPU] = r.Lag/1e3, r.CPU
+	v[steadyRewrites], v[steadyPause], v[steadySlow], v[steadyUnexplained] = r.rewrites, r.pauseMillis, r.slowSeconds, r.unexplained
 	v[steadyUsed], v[steadyUnused] = s.Number("used_memory")/(1<<20), s.Number("allocator_frag_bytes")/(1<<20)
 	v[steadyKeys], v[steadyEvictions] = float64(s.Int("DBSIZE")), s.Number("evicted_keys")-evicted
 	v[steadyHits] = load.hitPercent(s)
@@ -165,12 +187,22 @@ func (c steadyCase) round(t *testing.T, program string, round uint64) []float64 
 	return v
 }
 
-// openLoop sends Poisson arrivals. The generator allocates nothing for a request, and this process collects no garbage meanwhile.
+// openLoop sends Poisson arrivals.
 func openLoop(s *measure.Server, calls []bench.Call, length time.Duration, seed uint64) bench.Result {
+	return runLoop(s, loopOptions(calls, length, seed))
+}
+
+func loopOptions(calls []bench.Call, length time.Duration, seed uint64) bench.Options {
+	return bench.Options{Clients: 32, Calls: calls, Keep: true, Rates: []int{measure.Rate(5000)}, RandomArrivals: true, Duration: length,
+		Seed: seed << 32}
+}
+
+// runLoop collects no garbage in this process meanwhile. The generator allocates nothing for a request.
+func runLoop(s *measure.Server, o bench.Options) bench.Result {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.GC()
-	report, err := bench.Run(s.TB.Context(), bench.Options{Addrs: []string{s.Addr}, Clients: 32, Calls: calls, Keep: true,
-		Rates: []int{measure.Rate(5000)}, RandomArrivals: true, Duration: length, Seed: seed << 32})
+	o.Addrs = []string{s.Addr}
+	report, err := bench.Run(s.TB.Context(), o)
 	must(s.TB, err)
 	if unsent := report.Results[0].Unsent; unsent > 0 {
 		fmt.Fprintf(os.Stderr, "%s is overloaded: %d calls were never sent\n", s.Name, unsent)
