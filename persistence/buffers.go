@@ -47,7 +47,7 @@ func (a *applier) resize(capacity int, live int64) {
 
 // recycle keeps the memory of a flushed buffer and of its sort, as far as more rows of the same size will need it. mu is held.
 func (a *applier) recycle(w *writeBuffer) {
-	if 16*cap(a.heads) > a.capacity || cap(a.heads) > 8*w.rows {
+	if 16*cap(a.heads) > a.capacity || cap(a.heads) > 8*w.rowsIn(a.capacity) {
 		a.heads = nil
 	}
 	w.reset(a.capacity)

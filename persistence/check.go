@@ -181,7 +181,7 @@ func (w *writeBuffer) copyTo(b *pebble.Batch) (err error) {
 	for _, r := range w.ranges {
 		err = errors.Join(err, b.DeleteRange(r.from, r.to, nil))
 	}
-	rows, _ := w.sorted(nil)
+	rows, _ := w.sorted(nil, nil)
 	w.eachLive(rows, newCoverage(w.ranges), func(r record) {
 		if value, set := w.value(r); set {
 			err = errors.Join(err, b.Set(r.key(), value, nil))

@@ -16,6 +16,7 @@ import (
 
 type compactor struct {
 	wake       signal
+	examine    signal // like wake, but only for flushDeletions
 	boundaries atomic.Pointer[boundaries]
 	idle       atomic.Bool  // see situation.idle
 	trickle    atomic.Bool  // rows came in the last period: even if too few to end idle, their clients need a free CPU
@@ -97,6 +98,9 @@ func (t *Tables) compactLoop() {
 		select {
 		case <-t.stop:
 			return
+		case <-c.examine:
+			t.flushDeletions()
+			continue
 		case <-c.wake:
 		}
 		for !t.stopping() && t.compactNext() {

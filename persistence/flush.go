@@ -41,7 +41,7 @@ func (t *Tables) flush(w *writeBuffer) error {
 		}
 	}
 	var rows []rowHead
-	rows, a.heads = w.sorted(a.heads)
+	rows, a.heads = w.sorted(a.heads, t.newPacer())
 	ranges := newCoverage(w.ranges).union()
 	var replaced []string // keys whose pieces go
 	for key := range p.of {

@@ -11,7 +11,9 @@ package persistence
 import (
 	"bytes"
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"sort"
 	"sync"
 )
 
@@ -101,8 +103,14 @@ func (l *liveRows) remove(w *writeBuffer, ranges []keyRange) {
 
 // add adds samples, and merges neighbours if there are too many.
 func (l *liveRows) add(samples []sample) {
+	slices.SortStableFunc(samples, func(a, b sample) int { return bytes.Compare(a.at, b.at) })
+	old := len(l.samples)
 	l.samples = append(l.samples, samples...)
-	slices.SortStableFunc(l.samples, func(a, b sample) int { return bytes.Compare(a.at, b.at) })
+	for i, s := range slices.Backward(samples) { // a merge, because sorting all of them takes milliseconds
+		at := sort.Search(old, func(j int) bool { return bytes.Compare(l.samples[j].at, s.at) > 0 })
+		copy(l.samples[at+i+1:], l.samples[at:old])
+		l.samples[at+i], old = s, at
+	}
 	if len(l.samples) <= 2*wantedSamples {
 		return
 	}
@@ -141,7 +149,7 @@ func (t *Tables) shrinkage() (freed int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a.mu.Lock()
-	ranges := slices.Clone(a.active.ranges)
+	ranges := a.active.ranges // only ever appended to
 	a.mu.Unlock()
 	ranges = newCoverage(ranges).union()
 	for samples := range slices.Chunk(l.samples, 256) { // commits wait for a.mu
@@ -156,6 +164,7 @@ func (t *Tables) shrinkage() (freed int64) {
 			}
 		}
 		a.mu.Unlock()
+		runtime.Gosched() // or this goroutine would take the mutex again before a waiting commit wakes up
 	}
 	return freed
 }

@@ -26,25 +26,27 @@ func keyHead(key []byte, depth int) uint64 {
 }
 
 // sorted returns the rows in the order of their keys. It uses the memory of scratch, and returns that for the next call.
-func (w *writeBuffer) sorted(scratch []rowHead) (rows, used []rowHead) {
+func (w *writeBuffer) sorted(scratch []rowHead, p *pacer) (rows, used []rowHead) {
 	scratch = slices.Grow(scratch[:0], 2*w.rows)[:2*w.rows]
 	rows = scratch[:0:w.rows]
 	for _, s := range w.index {
 		if s != 0 {
 			rows = append(rows, rowHead{ref: uint32(s)})
+			p.did(4)
 		}
 	}
-	w.sortFrom(rows, scratch[w.rows:], 0)
+	w.sortFrom(rows, scratch[w.rows:], 0, p)
 	return rows, scratch
 }
 
 // sortFrom sorts rows whose keys agree in their first depth bytes.
-func (w *writeBuffer) sortFrom(rows, scratch []rowHead, depth int) {
+func (w *writeBuffer) sortFrom(rows, scratch []rowHead, depth int, p *pacer) {
 	for i := range rows {
+		p.did(rowWork)
 		key := w.record(rows[i].ref).key()
 		rows[i].head, rows[i].keySize = keyHead(key, depth), uint32(len(key))
 	}
-	sortHeads(rows, scratch[:len(rows)])
+	sortHeads(rows, scratch[:len(rows)], p)
 	for len(rows) > 0 {
 		n, longest := 1, rows[0].keySize
 		for ; n < len(rows) && rows[n].head == rows[0].head; n++ {
@@ -55,7 +57,7 @@ func (w *writeBuffer) sortFrom(rows, scratch []rowHead, depth int) {
 		switch {
 		case n == 1:
 		case int(longest) > depth+8 && depth < maxDepth:
-			w.sortFrom(same, scratch, depth+8)
+			w.sortFrom(same, scratch, depth+8, p)
 		default:
 			slices.SortFunc(same, func(x, y rowHead) int { return bytes.Compare(w.record(x.ref).key(), w.record(y.ref).key()) })
 		}
@@ -66,7 +68,7 @@ func (w *writeBuffer) sortFrom(rows, scratch []rowHead, depth int) {
 const maxDepth = 64
 
 // sortHeads is a stable radix sort by head. It skips the bytes in which all heads agree.
-func sortHeads(rows, scratch []rowHead) {
+func sortHeads(rows, scratch []rowHead, p *pacer) {
 	if len(rows) <= 48 {
 		for i, h := range rows {
 			for ; i > 0 && rows[i-1].head > h.head; i-- {
@@ -93,10 +95,13 @@ func sortHeads(rows, scratch []rowHead) {
 		for b, n := range next {
 			next[b], sum = sum, sum+n
 		}
-		for _, h := range from {
-			b := byte(h.head >> shift)
-			to[next[b]] = h
-			next[b]++
+		for part := range slices.Chunk(from, clockWork) {
+			p.did(len(part))
+			for _, h := range part {
+				b := byte(h.head >> shift)
+				to[next[b]] = h
+				next[b]++
+			}
 		}
 		from, to = to, from
 	}

@@ -126,7 +126,7 @@ func open(o Options, replica bool) (*Store, error) {
 	s.opts, s.fs, s.dir, s.stop = o, o.FS, o.FS.PathJoin(o.Dir, "store"), make(chan struct{})
 	s.applier.reset()
 	s.applier.change.L = &s.applier.mu
-	s.disk.wake, s.compactor.wake = make(signal, 1), make(signal, 1)
+	s.disk.wake, s.compactor.wake, s.compactor.examine = make(signal, 1), make(signal, 1), make(signal, 1)
 	s.compactor.boundaries.Store(new(boundaries))
 	s.failing = s.wake
 	s.policy.Store(int32(o.Policy))

@@ -136,6 +136,9 @@ func (t *Tables) start(tick func(n int)) {
 // idleTicks is for how many periods the store must get less than 1/64 of a unit in each, to count as idle.
 const idleTicks = 5
 
+// surveyTicks is how many periods pass between two surveys that no flush has caused. Each makes Pebble copy its list of tables.
+const surveyTicks = 8
+
 func (t *Tables) ticks(tick func(n int)) {
 	ticker := time.NewTicker(t.opts.SyncEvery)
 	defer ticker.Stop()
@@ -158,8 +161,9 @@ func (t *Tables) ticks(tick func(n int)) {
 		t.compactor.trickle.Store(written > 0)
 		if written > 0 {
 			t.applier.unexamined.Store(true)
+			t.compactor.examine.send()
 		}
-		if written > 0 || quiet == idleTicks {
+		if written > 0 && n%surveyTicks == 0 || quiet == idleTicks {
 			t.compactor.wake.send()
 		}
 	}
@@ -393,8 +397,8 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 	}
 	o.Experimental.TombstoneDenseCompactionThreshold, o.Experimental.ReadSamplingMultiplier = -1, -1
 	o.Experimental.SpanPolicyFunc = t.spanPolicy
-	// Rows are never looked up, and large blocks take less CPU time per row.
-	o.Levels[0].BlockSize = 32 << 10
+	// Rows are never looked up, and large blocks take less CPU time per row. But Pebble makes ten blocks of garbage for each table.
+	o.Levels[0].BlockSize = 16 << 10
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs Pebble's WAL
 	if !readOnly {                                                        // it serves one database
 		t.compactions.resting, t.compactions.hurry, t.compactions.urgency = t.opts.WillLoad, t.stop, t.urgency

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -19,8 +18,6 @@ import (
 const (
 	// maxTableBytes is how many bytes of rows a table gets, before compression. Pebble's 2 MB would be many open files.
 	maxTableBytes = 8 << 20
-	// flushStep is how long a flush works between two pauses.
-	flushStep = 500 * time.Microsecond
 	// fileBlock is the unit in which file systems allocate.
 	fileBlock = 4 << 10
 	// maxUnsynced is how many finished tables may be open and wait for their sync.
@@ -45,13 +42,13 @@ type tableWriter struct {
 	size, filled int64 // bytes of the rows in table, and at how many it ends
 	firstSample  int   // of table
 
-	rows   int
-	rested time.Time
+	pacer  *pacer
+	buffer *bufio.Writer // of each table in turn
 }
 
 func (t *Tables) newTableWriter(w *writeBuffer, ranges []keyRange) *tableWriter {
 	return &tableWriter{t: t, ranges: slices.Clone(ranges), bounds: *t.compactor.boundaries.Load(), filled: t.tableBytes(),
-		sampler: newSampler(t.compactor.live.Load() + int64(w.size)), rested: time.Now()}
+		sampler: newSampler(t.compactor.live.Load() + int64(w.size)), pacer: t.newPacer(), buffer: bufio.NewWriterSize(io.Discard, 128<<10)}
 }
 
 // write writes the sorted rows of a buffer. It returns the rows that it has stored in pieces, which take the next numbers in order.
@@ -82,22 +79,8 @@ func (w *tableWriter) write(from *writeBuffer, rows []rowHead) (large []record) 
 	return large
 }
 
-// pace makes a flush sleep for about as long as it has worked, so that the loop finds a free CPU. It does not while a caller
-// waits for the flush, or new rows pile up behind it.
-func (w *tableWriter) pace() {
-	a := &w.t.applier
-	if worked := time.Since(w.rested); worked >= flushStep {
-		if a.urgent.Load() == 0 && a.waiting.Load() < int64(a.maxBacklog/8) && w.t.opened.Load() {
-			time.Sleep(min(worked, 2*flushStep))
-		}
-		w.rested = time.Now()
-	}
-}
-
 func (w *tableWriter) put(key, value []byte, set bool) {
-	if w.rows++; w.rows%64 == 0 {
-		w.pace()
-	}
+	w.pacer.did(rowWork + len(key) + len(value))
 	for len(w.bounds) > 0 && bytes.Compare(w.bounds[0], key) <= 0 {
 		w.passBoundary()
 	}
@@ -125,7 +108,7 @@ func (w *tableWriter) begin() {
 		return
 	}
 	o := w.t.pebble
-	w.file = &tableFile{w: bufio.NewWriterSize(io.Discard, 0)}
+	w.file = &tableFile{w: w.buffer}
 	if !w.dry {
 		path := o.FS.PathJoin(w.t.dir, fmt.Sprintf("temporary.%06d.dbtmp", len(w.paths)))
 		f, err := o.FS.Create(path, vfs.WriteCategoryUnspecified)
@@ -134,7 +117,7 @@ func (w *tableWriter) begin() {
 		}
 		w.paths = append(w.paths, path)
 		w.file.f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: o.BytesPerSync})
-		w.file.w = bufio.NewWriterSize(w.file.f, 128<<10)
+		w.buffer.Reset(w.file.f)
 	}
 	w.table, w.firstSample = sstable.NewWriter(w.file, o.MakeWriterOptions(0, w.t.db.TableFormat())), len(w.taken)
 }

@@ -307,6 +307,9 @@ func (w *writeBuffer) current(key []byte) ([]byte, bool) {
 	return w.value(r)
 }
 
+// rowsIn estimates how many rows like the present ones fit into so many bytes. A rotation of the WAL flushes a buffer that is not full.
+func (w *writeBuffer) rowsIn(bytes int) int { return max(w.rows, w.rows*(bytes/(w.size+1))) }
+
 // reset empties the buffer. The pool gets its pages, until it has keep bytes.
 func (w *writeBuffer) reset(keep int) {
 	for _, page := range w.pages {
@@ -314,7 +317,7 @@ func (w *writeBuffer) reset(keep int) {
 			w.pool.free = append(w.pool.free, page)
 		}
 	}
-	if len(w.index) > 8*w.rows || 8*len(w.index) > keep {
+	if len(w.index) > 8*w.rowsIn(keep) || 8*len(w.index) > keep {
 		w.index = nil
 	}
 	clear(w.index)
