@@ -56,6 +56,8 @@ type queue struct {
 	large      time.Time // when a batch was last larger than what batches keep in any case
 	durable    atomic.Uint64
 	notify     func()
+	onHeld     func(time.Duration) // see NotifyWaits
+	onBlocked  func(time.Duration)
 	run        sync.WaitGroup
 }
 
@@ -130,6 +132,7 @@ func (s *Store) Batch() engine.RowWriter {
 	}
 	if s.full() {
 		s.counters.waits.Add(1)
+		defer reportWait(s.onBlocked, time.Now())
 		for s.full() && !s.failed.Load() {
 			s.room.Wait()
 		}
@@ -221,9 +224,7 @@ func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 	queued, taken := false, false
 	if number > 0 {
-		if queued, taken = s.bufferLater(b, number); !queued {
-			s.gather(b.Repr(), s.logged, number, 0)
-		}
+		queued, taken = s.bufferCommit(b, number)
 	}
 	if taken {
 		b = s.newBatch()
@@ -241,6 +242,17 @@ func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 		s.work.Signal()
 	}
 	s.advanced.Broadcast()
+}
+
+// bufferCommit adds a commit to the write buffer, now or later. Its results are those of bufferLater.
+func (s *Store) bufferCommit(b *pebble.Batch, number uint64) (queued, taken bool) {
+	if s.behind() {
+		defer reportWait(s.onHeld, time.Now())
+	}
+	if queued, taken = s.bufferLater(b, number); !queued {
+		s.gather(b.Repr(), s.logged, number, 0)
+	}
+	return queued, taken
 }
 
 // settled notes that the write buffer has got so many bytes of queued commits.
