@@ -58,6 +58,7 @@ func (s *Server) initCommits() {
 	s.commits.timed, _ = s.store.(timedStore)
 	s.commits.background, _ = s.store.(backgroundStore)
 	s.disk.measured, _ = s.store.(measuredStore)
+	s.delays.watchStore()
 	s.commits.loop.Init(func() {
 		s.delays.endInline()
 		s.phases.resume()

@@ -79,7 +79,7 @@ func (s *Server) acknowledge() {
 	}
 	g.durable = durable
 	s.ks.Committed(durable)
-	s.delays.Durable(durable, s.member.commitCause(), s.env.Nanotime)
+	s.delays.Durable(durable, s.delays.commitCause(), s.env.Nanotime)
 	kept := g.held[:0]
 	for _, c := range g.held {
 		if c.acknowledge(durable) {

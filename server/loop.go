@@ -33,7 +33,7 @@ func (s *Server) turns() {
 		if g := &s.commits.gathering; g.waits {
 			s.sockets.Rest(g.pause, int64(comeBack))
 		}
-		events, err := s.sockets.Wait(s.sockets.events[:0], s.timeout(ordinary, s.countTurn()))
+		events, err := s.sockets.Wait(s.sockets.events[:0], s.delays.Poll(s.timeout(ordinary, s.countTurn())))
 		if err != nil {
 			s.ending.loop <- err
 			return

@@ -2,11 +2,14 @@ package server
 
 import "github.com/evald/evald/command"
 
-// This file feeds finished calls and commits to whatever observes them.
+// This file feeds finished calls to whatever observes them.
 
 // afterCall runs after every call, for SLOWLOG, LATENCY, MONITOR and client tracking.
 func (s *Server) afterCall(x *command.Ctx, nanos int64) {
-	s.running.late = s.running.late || nanos >= clockGrain
+	if nanos >= clockGrain {
+		s.running.late = true
+		s.delays.SlowCommand()
+	}
 	s.slow.noteCall(x, nanos)
 	if s.config.LatencyThreshold > 0 {
 		event := "command"
@@ -39,17 +42,4 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 			c.forgetCaching(x.Spec)
 		}
 	}
-}
-
-// recordLatency records slow commits under the names that Redis has for them. With appendfsync always, replies
-// wait for the write and the sync. With the other policies, they wait for the write.
-func (d *slowDisk) recordLatency() {
-	if *d.store == nil {
-		return
-	}
-	event := "aof-write"
-	if d.config.AppendFsync == "always" {
-		event = "aof-fsync-always"
-	}
-	d.latency.Record(event, int64((*d.store).SlowestCommit()))
 }

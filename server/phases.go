@@ -76,7 +76,7 @@ func (s *Server) declareChores() []func() {
 		},
 		s.threads.sample,
 		s.memory.watch,
-		s.slowDisk.recordLatency,
+		s.delays.recordCommits,
 		func() { expireCallIDs(s) },
 		s.member.watchLimit,
 		func() { s.offsetLog.watch(&s.clock, s.opts.Log) },

@@ -9,6 +9,8 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // delays connects a delay.Tracker with the loop.
@@ -18,10 +20,16 @@ type delays struct {
 	env     *command.Env
 	running *running
 	waits   *waits
+	config  *config.Table
+	member  *member
+	latency *stats.Latency
+	store   *Store
 
 	offset      int64 // uptime minus Env.Nanotime
 	offsetUntil int64 // uptime in ns at which the offset is measured again
 	inlineBegan int64 // start of the latest inline commit
+
+	longestHold atomic.Int64 // ns; the longest backpressure that LATENCY has not seen
 }
 
 // at converts an uptime that the loop has just read, which saves another reading. A test's clock cannot be converted.
@@ -76,7 +84,11 @@ func (d *delays) park(c *conn, cause delay.Cause) { d.Park(&c.delays, cause, d.e
 // endInline records that an inline commit no longer blocks the loop, and returns the time.
 func (d *delays) endInline() int64 {
 	now := d.env.Nanotime()
-	d.Stall(delay.Fsync, d.inlineBegan, now)
+	cause := d.commitCause()
+	if cause == delay.Raft { // the loop has waited only for its own disk
+		cause = delay.Fsync
+	}
+	d.Stall(cause, d.inlineBegan, now)
 	return now
 }
 
@@ -97,9 +109,12 @@ func (d *delays) timeCollection(collect func()) func() {
 }
 
 // commitCause returns what a held reply waits for. A Raft commit includes the nodes' fsyncs, which overlap with replication.
-func (m *member) commitCause() delay.Cause {
-	if m.store != nil {
+func (d *delays) commitCause() delay.Cause {
+	switch {
+	case d.member.store != nil:
 		return delay.Raft
+	case d.config.AppendFsync == "always":
+		return delay.Fsync
 	}
-	return delay.Fsync
+	return delay.Store
 }

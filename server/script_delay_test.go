@@ -75,10 +75,14 @@ func (v *victim) blames(culprit delay.Cause, want time.Duration) {
 	}
 }
 
-func TestDelayBySlowFsync(t *testing.T) {
+func TestDelayBySlowFsync(t *testing.T) { delayBySlowCommit(t, "always", delay.Fsync) }
+func TestDelayBySlowWrite(t *testing.T) { delayBySlowCommit(t, "everysec", delay.Store) }
+
+func delayBySlowCommit(t *testing.T, policy string, cause delay.Cause) {
 	m := newMemoryStore()
 	m.auto = true
 	v := newVictim(t, startStored(t, m), "INCR")
+	v.s.Do(func() { v.s.config.AppendFsync = policy })
 	v.s.Do(func() { m.auto = false })
 	for len(m.commits) > 0 {
 		<-m.commits
@@ -89,7 +93,7 @@ func TestDelayBySlowFsync(t *testing.T) {
 	v.s.await(t, "the next turn", func() bool { return len(v.s.gate.held) > 0 })
 	v.skip()
 	m.sync()
-	v.blames(delay.Fsync, plantedDelay)
+	v.blames(cause, plantedDelay)
 }
 
 // stallingStore runs stall inside the next inline commit.
@@ -105,17 +109,21 @@ func (m *stallingStore) CommitInline(seq uint64, _ bool) func() {
 	return stall
 }
 
-func TestDelayByInlineFsyncOfAnother(t *testing.T) {
+func TestDelayByInlineFsyncOfAnother(t *testing.T) { delayByInlineCommit(t, "always", delay.Fsync) }
+func TestDelayByInlineWriteOfAnother(t *testing.T) { delayByInlineCommit(t, "everysec", delay.Store) }
+
+func delayByInlineCommit(t *testing.T, policy string, cause delay.Cause) {
 	m := newMemoryStore()
 	m.auto = true
 	v := newVictim(t, startStored(t, m), "GET")
+	v.s.Do(func() { v.s.config.AppendFsync = policy })
 	v.s.Do(func() {
 		v.sendToBusyLoop()
 		v.s.threads.spareCore = false // otherwise the loop would not commit while a command waits
 		v.s.commits.inline = &stallingStore{m, v.skip}
 		v.s.ownUnit(func() { v.s.ks.DB(0).SetInt([]byte("other"), 1, engine.NoTTL) })
 	})
-	v.blames(delay.Fsync, plantedDelay/2)
+	v.blames(cause, plantedDelay/2)
 }
 
 func TestDelayByBusyLoop(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/stats"
 )
 
 // A freezer keeps the store's rows unchanged while another goroutine takes a checkpoint or a snapshot of them. Reads are served
@@ -76,7 +75,6 @@ type slowDisk struct {
 	scriptEnded     func()
 	serveDuring     func(work func())
 	wake            func()
-	latency         *stats.Latency
 
 	syncer    syncer
 	usingFile bool // a command is preempted in useFile

@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/listen"
@@ -17,8 +18,12 @@ import (
 func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
 	s.slow = slowLog{CommandLog: stats.NewCommandLog(cfg, clk), config: cfg, running: &s.running, busy: &s.busy, trace: s.opts.SlowRun}
-	s.latency = stats.Latency{Config: cfg, Clock: clk}
-	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits}
+	s.latency = stats.Latency{Config: cfg, Clock: clk, Collecting: s.delays.collecting}
+	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits, config: cfg, member: &s.member,
+		latency: &s.latency, store: &s.store}
+	if s.opts.Kernel == nil { // a simulation must not depend on the real collector
+		s.delays.watchCollector(delay.RuntimeSampler(stats.CPUClocks))
+	}
 	s.hot = stats.HotKeys{Clock: clk, Clustered: func() bool { return s.member.view != nil }}
 	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log, Kept: s.opts.Listeners}
 
@@ -92,7 +97,7 @@ func (s *Server) wireServices() {
 		live: &s.live, member: &s.member, paused: &s.paused, scripts: s.scripts, store: &s.store, triggers: &s.triggers,
 		ownUnit: s.ownUnit}
 	s.slowDisk = slowDisk{config: cfg, gate: &s.gate, member: &s.member, store: &s.store, isClientCommand: s.isClientCommand,
-		scriptEnded: s.scriptEnded, serveDuring: s.serveDuring, wake: s.Wake, latency: &s.latency}
+		scriptEnded: s.scriptEnded, serveDuring: s.serveDuring, wake: s.Wake}
 	s.converter = converter{config: cfg, ks: ks, env: &s.env, ending: &s.ending, member: &s.member, memory: &s.memory,
 		paused: &s.paused, scripts: s.scripts, shards: &s.shards, ownUnit: s.ownUnit}
 	s.repacker = repacker{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}

@@ -12,14 +12,17 @@ type Cause uint8
 const (
 	Loop   Cause = iota // the event loop did other work
 	Script              // another script held a key of the call, or blocked the loop
-	Fsync               // the WAL was written or synced
+	Fsync               // the WAL was written and synced, under appendfsync always
 	Raft                // other nodes had to confirm a write, a read or a leader
 	GC                  // the garbage collector
+	Store               // the WAL was written under another policy, or the store applied backpressure
 	Causes              // the number of causes
 )
 
 // String returns the name that replies and metrics use.
-func (c Cause) String() string { return [Causes]string{"loop", "script", "fsync", "raft", "gc"}[c] }
+func (c Cause) String() string {
+	return [Causes]string{"loop", "script", "fsync", "raft", "gc", "store"}[c]
+}
 
 // long is the duration above which a wait counts in Counter.Long, and a script counts as blocking the loop.
 const long = int64(time.Millisecond)

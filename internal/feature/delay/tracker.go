@@ -4,8 +4,8 @@ package delay
 //
 //	Arrive ---queued---> Ran, EndUnit ---rest of the iteration---> Submit ---commit---> Durable ---> End
 //
-// A reply that needs no commit goes straight from EndUnit to End. The commit counts as Fsync or Raft. The other intervals count
-// as Loop, except where they overlap a stall: a period in which a known cause blocked the loop.
+// A reply that needs no commit goes straight from EndUnit to End. The commit counts as Fsync, Store or Raft. The other intervals
+// count as Loop, except where they overlap a stall: a period in which a known cause blocked the loop.
 
 import (
 	"sync/atomic"
@@ -28,11 +28,13 @@ type Tracker struct {
 
 	stalls  [Causes]stalls
 	stalled int64 // end of the latest stall of any cause
-	gc      gcHistory
+	gc      collector
 
 	open      []group      // calls that ran or became durable in this iteration
 	submitted []group      // calls that wait for their commit
 	committed atomic.Int64 // see Committed; 0 if unknown
+
+	heldFrom, heldTo atomic.Int64 // see HeldBack
 }
 
 // A Client is the tracker's state for one connection.
@@ -60,9 +62,11 @@ type group struct {
 }
 
 // Begin starts an iteration. If the poller returned at once, the input arrived at an unknown time during the previous iteration,
-// and the middle of that is the unbiased estimate. Otherwise the input woke the loop and has not waited.
+// and the middle of that is the unbiased estimate. Otherwise the input woke the loop and has not waited, unless the collector has
+// kept the loop from waking.
 func (t *Tracker) Begin(now int64) {
-	t.arrival = now
+	late := t.checkPoll(now)
+	t.arrival = now - late/2
 	if busy := t.ended - t.began; t.began != 0 && now-t.ended < promptPoll+busy/4 {
 		t.arrival = t.began + busy/2
 	}
@@ -78,6 +82,7 @@ func (t *Tracker) BeginNested(now int64) {
 
 // End ends an iteration, and counts the calls whose replies it has sent.
 func (t *Tracker) End(now int64) {
+	t.checkIteration(now)
 	t.ended = now
 	for i := range t.open {
 		t.finish(&t.open[i], now)
@@ -86,7 +91,7 @@ func (t *Tracker) End(now int64) {
 	t.open = t.open[:0]
 }
 
-// Stall records that cause blocked the loop. It must be Script, Fsync or GC.
+// Stall records that cause blocked the loop. It must be Script, Fsync, Store or GC.
 func (t *Tracker) Stall(cause Cause, from, to int64) {
 	t.stalls[cause].add(from, to)
 	t.stalled = max(t.stalled, to)
@@ -103,7 +108,7 @@ func (t *Tracker) ScriptRan(from, to int64) {
 func (t *Tracker) charge(b *breakdown, from, to int64) {
 	left := max(0, to-from)
 	if from < t.stalled {
-		for _, cause := range [...]Cause{GC, Fsync, Script} { // GC first: a pause can lie within another stall
+		for _, cause := range [...]Cause{GC, Fsync, Store, Script} { // GC first: a pause can lie within another stall
 			n := min(left, t.stalls[cause].overlap(from, to))
 			b[cause] += n
 			left -= n
@@ -121,6 +126,7 @@ func (t *Tracker) Arrive(c *Client, postponed bool) {
 		}
 	}
 	c.resumed, c.replied = false, t.iteration
+	t.gc.lastInput = t.began
 }
 
 // Replied records that this iteration releases a held reply to c.
@@ -152,7 +158,7 @@ func (t *Tracker) Ran(c *Client, s *Stats, from, to, nanos, collected int64) {
 		return
 	}
 	if to-c.at > gcSuspect {
-		t.readPauses(c.at, to)
+		t.checkIteration(to)
 	}
 	t.charge(&c.waited, c.at, from)
 	c.at = max(c.at, from)
@@ -191,7 +197,8 @@ func (t *Tracker) add(call *group) {
 		}
 		a, b := &g.waited, &call.waited
 		extra := b[Loop] - a[Loop] - (call.at - g.at) // the group will be charged from g.at on
-		if max(extra, -extra) <= similar && a[Script] == b[Script] && a[Fsync] == b[Fsync] && a[Raft] == b[Raft] && a[GC] == b[GC] {
+		if max(extra, -extra) <= similar && a[Script] == b[Script] && a[Fsync] == b[Fsync] && a[Raft] == b[Raft] && a[GC] == b[GC] &&
+			a[Store] == b[Store] {
 			g.calls++
 			g.extra += extra
 			g.longest = max(g.longest, extra)
@@ -230,7 +237,13 @@ func (t *Tracker) Submit(floor uint64, clock func() int64) {
 // Any goroutine may call it.
 func (t *Tracker) Committed(now int64) { t.committed.Store(now) }
 
-// Durable ends the wait for the batches up to seq. cause is Fsync or Raft. It reads the clock only if calls wait.
+// HeldBack records the latest interval in which backpressure let no commit begin. Any goroutine may call it.
+func (t *Tracker) HeldBack(from, to int64) {
+	t.heldFrom.Store(from) // Durable reads in the other order, so a torn interval is empty
+	t.heldTo.Store(to)
+}
+
+// Durable ends the wait for the batches up to seq. cause is Fsync, Store or Raft. It reads the clock only if calls wait.
 func (t *Tracker) Durable(seq uint64, cause Cause, clock func() int64) {
 	committed := t.committed.Swap(0)
 	for i := range t.open {
@@ -245,6 +258,7 @@ func (t *Tracker) Durable(seq uint64, cause Cause, clock func() int64) {
 	if committed == 0 {
 		committed = now
 	}
+	heldTo, heldFrom := t.heldTo.Load(), t.heldFrom.Load()
 	for i := range t.submitted {
 		g := &t.submitted[i]
 		if g.seq > seq {
@@ -255,7 +269,9 @@ func (t *Tracker) Durable(seq uint64, cause Cause, clock func() int64) {
 		if end < g.at { // that was an earlier commit
 			end = now
 		}
-		g.waited[cause] += max(0, end-g.at)
+		held := max(0, min(end, heldTo)-max(g.at, heldFrom))
+		g.waited[Store] += held
+		g.waited[cause] += max(0, end-g.at) - held
 		g.at, g.seq, g.durable = end, 0, true
 		t.open = append(t.open, *g) // the reply leaves at the end of this iteration
 	}
@@ -266,7 +282,7 @@ func (t *Tracker) Durable(seq uint64, cause Cause, clock func() int64) {
 // advance charges a group for waiting for the loop until now.
 func (t *Tracker) advance(g *group, now int64) {
 	if now-g.at > gcSuspect {
-		t.readPauses(g.at, now)
+		t.checkIteration(now)
 	}
 	t.charge(&g.waited, g.at, now)
 	g.at = now

@@ -20,11 +20,7 @@ type world struct {
 	stats  Stats
 }
 
-func newWorld() *world {
-	w := &world{}
-	w.gc.read = 1 << 62 // ignore the real collector
-	return w
-}
+func newWorld() *world { return &world{} }
 
 // call runs a call that takes no time.
 func (w *world) call(now int64, seq uint64) {
@@ -41,7 +37,7 @@ func (w *world) expect(t *testing.T, want [Causes]Counter) {
 }
 
 func TestInputThatArrivedDuringAStall(t *testing.T) {
-	for _, cause := range []Cause{Loop, Script, Fsync, GC} {
+	for _, cause := range []Cause{Loop, Script, Fsync, GC, Store} {
 		for _, idle := range []int64{0, 500 * ms} {
 			w := newWorld()
 			w.Begin(100 * ms)
@@ -87,18 +83,22 @@ func TestResetDropsCallsInFlight(t *testing.T) {
 
 func TestCollectorPause(t *testing.T) {
 	w, start := &world{}, time.Now()
+	var paused int64
+	w.WatchCollector(RuntimeSampler(noClocks), func(n int64) { paused += n }, func(int64) {})
 	w.Begin(ms)
 	runtime.GC()
 	now := 2*ms + int64(time.Since(start))
 	w.call(now, 0)
 	w.End(now)
-	if by := w.stats.By; by[GC].Total == 0 || by[GC].Total+by[Loop].Total != now-ms {
+	if by := w.stats.By; paused == 0 || by[GC].Total == 0 || by[GC].Total+by[Loop].Total != now-ms {
 		t.Errorf("waits = %v, want %d ns shared between the loop and the collector", by, now-ms)
 	}
 }
 
 func TestNoAllocation(t *testing.T) {
 	w, now := &world{}, ms
+	sample := RuntimeSampler(noClocks)
+	w.WatchCollector(func(bool) Sample { return sample(true) }, func(int64) {}, func(int64) {})
 	if n := testing.AllocsPerRun(100, func() {
 		now += 10 * ms
 		w.Begin(now)
@@ -109,4 +109,15 @@ func TestNoAllocation(t *testing.T) {
 	}); n != 0 {
 		t.Errorf("%v allocations per call, want 0", n)
 	}
+}
+
+func TestBackpressureIsNotAnFsync(t *testing.T) {
+	w := newWorld()
+	w.Begin(5 * ms)
+	w.call(5*ms, 1)
+	w.Submit(0, at(5*ms))
+	w.HeldBack(ms, 25*ms)
+	w.Durable(1, Fsync, at(27*ms))
+	w.End(27 * ms)
+	w.expect(t, [Causes]Counter{Store: {20 * ms, 20 * ms, 1}, Fsync: {2 * ms, 2 * ms, 1}})
 }

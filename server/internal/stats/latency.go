@@ -17,6 +17,9 @@ import (
 type Latency struct {
 	Config *config.Table
 	Clock  *clock.Clock
+	// Collecting, if set, reports whether the garbage collector ran during the last nanos.
+	Collecting func(nanos int64) bool
+
 	events map[string]*latencyEvent
 }
 
@@ -27,10 +30,18 @@ type latencyEvent struct {
 	worst   int64
 }
 
-type latencySample struct{ at, millis int64 } // at: unix seconds, 0: free
+type latencySample struct {
+	at, millis int64 // at: unix seconds, 0: free
+	collecting bool
+}
 
-// Record records an event that took nanos, if that is slow.
-func (l *Latency) Record(event string, nanos int64) {
+// Record records work that the loop has just done in nanos, if that is slow.
+func (l *Latency) Record(event string, nanos int64) { l.record(event, nanos, l.Collecting) }
+
+// RecordWait records a wait for the store or the collector, if it is long. It may have ended a while ago.
+func (l *Latency) RecordWait(event string, nanos int64) { l.record(event, nanos, nil) }
+
+func (l *Latency) record(event string, nanos int64, collecting func(int64) bool) {
 	limit := int64(l.Config.LatencyThreshold)
 	if limit == 0 || nanos < limit*1e6 {
 		return
@@ -44,12 +55,15 @@ func (l *Latency) Record(event string, nanos int64) {
 		l.events[event] = e
 	}
 	now, millis := l.Clock.Micros/1e6, nanos/1e6
+	sample := latencySample{now, millis, collecting != nil && collecting(nanos)}
 	e.worst = max(e.worst, millis)
 	if last := &e.samples[(e.next+len(e.samples)-1)%len(e.samples)]; last.at == now {
-		last.millis = max(last.millis, millis)
+		if millis > last.millis {
+			*last = sample
+		}
 		return
 	}
-	e.samples[e.next] = latencySample{now, millis}
+	e.samples[e.next] = sample
 	e.next = (e.next + 1) % len(e.samples)
 }
 
@@ -183,7 +197,8 @@ func (l *Latency) doctor(x *command.Ctx) error {
 	var b strings.Builder
 	b.WriteString("Dave, I have observed latency spikes in this Redis instance. " +
 		"You don't mind talking about it, do you Dave?\n\n")
-	for i, name := range slices.Sorted(maps.Keys(l.events)) {
+	names := slices.Sorted(maps.Keys(l.events))
+	for i, name := range names {
 		e := l.events[name]
 		list := e.inOrder()
 		sum := int64(0)
@@ -200,8 +215,8 @@ func (l *Latency) doctor(x *command.Ctx) error {
 			"Worst all time event %dms.\n",
 			i+1, name, len(list), mean, deviation/int64(len(list)), period, e.worst)
 	}
-	b.WriteString("\nWhile there are latency events logged, see SLOWLOG GET for the commands that took long, " +
-		"and CONFIG GET latency-monitor-threshold for the limit.\n")
+	b.WriteString("\nWhat to do:\n\n")
+	l.advise(&b, names)
 	x.Reply.Verbatim("txt", b.String())
 	return nil
 }
