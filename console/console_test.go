@@ -346,7 +346,7 @@ func TestWeight(t *testing.T) {
 		}
 		return err
 	})
-	if total > 165<<10 {
+	if total > 166<<10 {
 		t.Errorf("the pages weigh %d bytes", total)
 	}
 	t.Logf("the pages weigh %d bytes", total)

@@ -62,7 +62,22 @@ function all(main) {
   return poll(5000, load);
 }
 
-const causes = {loop: 'Event loop', script: 'Another script', fsync: 'Disk (fsync)', raft: 'Raft', gc: 'Garbage collector'};
+// The title of each cause of waits, and what to do about it.
+const causes = {
+  loop: ['Event loop', 'Check the slow log and the load. Shorten pipelines, or add shards.'],
+  script: ['Another script', 'Find it in the slow log, and shorten it or separate the keys.'],
+  fsync: ['Disk (fsync)', 'Check the latency of the disk.'],
+  raft: ['Raft', 'Check the lag, disks and network of the followers.'],
+  gc: ['Garbage collector', 'Add a core or memory, or allocate less.'],
+  store: ['Store', 'WAL writes were slow, or flushes and compactions were behind. Check the disk, and slow down bulk writers.'],
+};
+
+// waitAdvice names the cause of the longest wait, if that was over 1 ms.
+function waitAdvice(s) {
+  const long = Object.entries(map(s.waits ?? [])).map(([cause, fields]) => ({text: causes[cause], usec: map(fields).max_usec}));
+  const [worst] = long.filter(w => w.text && w.usec > 1000).sort((a, b) => b.usec - a.usec);
+  return worst ? h('p', 'soft', `Longest wait: ${worst.text.join('. ')}`) : '';
+}
 
 // waitTable shows what the calls waited for. s has the fields of SCRIPT STATS.
 function waitTable(s) {
@@ -70,7 +85,7 @@ function waitTable(s) {
   return h('table', {}, h('thead', {}, row('th', 'Waited for', 'Total', 'Per call', 'Longest', 'Over 1 ms')),
     h('tbody', {}, Object.entries(map(s.waits ?? [])).map(([cause, fields]) => {
       const w = map(fields);
-      return row('td', causes[cause] ?? cause, micros(w.usec), micros(w.usec / (s.calls || 1)), micros(w.max_usec), number(w.over_1ms));
+      return row('td', causes[cause]?.[0] ?? cause, micros(w.usec), micros(w.usec / (s.calls || 1)), micros(w.max_usec), number(w.over_1ms));
     })));
 }
 
@@ -103,7 +118,7 @@ function one(main, name) {
     figures.replaceChildren(figure('Calls', number(s.calls)), figure('Total time', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
       figure('Longest', micros(Number(s.max_usec))), figure('Commands per call', s.calls ? number(s.commands / s.calls) : '–'),
       figure('Peak memory', bytes(s.max_bytes)), figure('Rolled back', number(s.rolled_back)), figure('Last used', ago(s.last_use)));
-    waits.replaceChildren(waitTable(s));
+    waits.replaceChildren(waitTable(s), waitAdvice(s));
     let before = 0;
     const steps = [];
     for (let i = 0; i + 1 < s.histogram_usec.length; i += 2) {
