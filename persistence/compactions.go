@@ -26,6 +26,7 @@ type compactions struct {
 	written atomic.Int64 // bytes that the running compaction has written
 
 	urgency func() float64 // from 0, where compactions rest most, to 1, where they never do
+	marking func() bool    // gcphase.Marking
 	hurry   chan struct{}  // closed when the store ends
 }
 
@@ -137,7 +138,11 @@ func (c *compaction) CumulativeStats(stats pebble.CompactionGrantHandleStats) {
 	if worked < compactionStep {
 		return
 	}
-	if rest := min(time.Duration(float64(worked*compactionRests)*(1-c.urgency())), longestRest); rest > 0 {
+	rest := worked * compactionRests
+	if c.marking != nil && c.marking() { // see markRest
+		rest = max(rest, longestRest)
+	}
+	if rest = min(time.Duration(float64(rest)*(1-c.urgency())), longestRest); rest > 0 {
 		select {
 		case <-c.hurry:
 		case <-time.After(rest):

@@ -29,6 +29,10 @@ func TestCompactionsRest(t *testing.T) {
 		if got := rest(); got != compactionRests*work/2 {
 			t.Errorf("it rests for %v when there is much to do", got)
 		}
+		all.marking = func() bool { return true }
+		if got := rest(); got != longestRest/2 {
+			t.Errorf("it rests for %v while the collector marks", got)
+		}
 		urgency = 1
 		if got := rest(); got != 0 {
 			t.Errorf("it rests for %v when there is too much to do", got)

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/base/gcphase"
 )
 
 // Tables are the rows in Pebble, with the write buffer and the goroutines that flush and compact them. A Store adds a WAL. A Raft node
@@ -402,6 +403,7 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs Pebble's WAL
 	if !readOnly {                                                        // it serves one database
 		t.compactions.resting, t.compactions.hurry, t.compactions.urgency = t.opts.WillLoad, t.stop, t.urgency
+		t.compactions.marking = gcphase.Marking
 		o.Experimental.CompactionScheduler = &t.compactions
 	}
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })

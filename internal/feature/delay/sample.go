@@ -1,24 +1,17 @@
 package delay
 
-import "runtime/metrics"
+import (
+	"runtime/metrics"
+
+	"github.com/evald/evald/internal/base/gcphase"
+)
 
 // RuntimeSampler returns a function that samples Go's runtime. It reads the CPU clocks during a mark phase, and if withCPU is set.
-//
-// No metric says whether the collector marks. But Go updates its CPU classes when a collection ends, except that it adds the pause
-// that starts one at once. So the classes exceed their total exactly during a mark phase. TestSamplerSeesMarkPhase pins that.
 func RuntimeSampler(clocks func() (id int, thread, process int64)) func(withCPU bool) Sample {
-	var classes []metrics.Sample
-	for _, name := range []string{"total", "gc/total", "scavenge/total", "idle", "user"} {
-		classes = append(classes, metrics.Sample{Name: "/cpu/classes/" + name + ":cpu-seconds"})
-	}
+	total := []metrics.Sample{{Name: "/cpu/classes/total:cpu-seconds"}} // unlike the count of cycles, it needs no lock of the heap
 	return func(withCPU bool) Sample {
-		metrics.Read(classes)
-		total, sum := classes[0].Value.Float64(), 0.0
-		for _, class := range classes[1:] {
-			sum += class.Value.Float64()
-		}
-		const rounding = 1e-15
-		s := Sample{Cycle: total, Marking: sum-total > total*rounding}
+		metrics.Read(total)
+		s := Sample{Cycle: total[0].Value.Float64(), Marking: gcphase.Marking()}
 		if withCPU || s.Marking {
 			s.Thread, s.ThreadCPU, s.ProcessCPU = clocks()
 		}
