@@ -53,7 +53,8 @@ func TestNoAllocations(t *testing.T) {
 	}
 	// Two commands that undo each other. A small value that changes its size class moves to another block, which is one allocation:
 	// these stay within theirs.
-	for _, pair := range [][2]string{{"LPUSH bigl x", "LPOP bigl"}, {"RPUSH bigl x", "RPOP bigl"}, {"RPUSH l x", "LPOP l"}, {"RPOPLPUSH l l", "RPOPLPUSH bigl bigl"},
+	for _, pair := range [][2]string{{"LPUSH bigl x", "LPOP bigl"}, {"RPUSH bigl x", "RPOP bigl"},
+		{"RPUSH bigl " + strings.Repeat("x", 100), "RPOP bigl"}, {"RPUSH l x", "LPOP l"}, {"RPOPLPUSH l l", "RPOPLPUSH bigl bigl"},
 		{"SADD t new", "SREM t new"}, {"HSET h new 1", "HDEL h new"}} {
 		first, second := words(pair[0]), words(pair[1])
 		if n := testing.AllocsPerRun(200, func() { run(first); run(second) }); n != 0 {

@@ -43,6 +43,7 @@ type Ctx struct {
 	scratch [64]byte
 	entries stream.Iterator      // of the stream command that replies; in here it costs no allocation
 	hll     *[hll.DenseSize]byte // see editHLL
+	popped  []byte               // see popElement
 }
 
 // Client is the caller of a command, as far as commands need to know it. It is a connection of the server,

@@ -169,10 +169,19 @@ func pop(c *Ctx, head bool) error {
 		popMany(c, &l, head, count)
 		return nil
 	}
-	b, _ := l.Pop(head, c.scratch[:0])
-	c.Reply.Bulk(b)
+	c.Reply.Bulk(popElement(c, &l, head))
 	l.Finish(engine.EventList, popEvent(head), 1)
 	return nil
+}
+
+// popElement removes an element. The result is valid until the next command runs.
+func popElement(c *Ctx, l *engine.List, head bool) []byte {
+	const kept = 16 << 10
+	e, _ := l.Pop(head, c.popped[:0])
+	if cap(e) <= kept {
+		c.popped = e
+	}
+	return e
 }
 
 // popMany pops up to count elements and replies them as an array. The list must not be empty.

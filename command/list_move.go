@@ -128,7 +128,7 @@ func moveElement(c *Ctx, fromHead, toHead bool) (bool, error) {
 	if _, err := c.DB.ListForUpdate(c.Args[2]); err != nil {
 		return false, err
 	}
-	e, _ := src.Pop(fromHead, c.scratch[:0])
+	e := popElement(c, &src, fromHead)
 	if string(c.Args[1]) == string(c.Args[2]) {
 		pushOne(&src, toHead, e)
 		c.Notify(engine.EventList, pushEvent(toHead), c.Args[2])
@@ -262,7 +262,7 @@ func bpop(c *Ctx, head bool) error {
 			return err
 		}
 		if l.Exists() {
-			e, _ := l.Pop(head, c.scratch[:0])
+			e := popElement(c, &l, head)
 			c.Reply.Array(2)
 			c.Reply.Bulk(key)
 			c.Reply.Bulk(e)
