@@ -56,6 +56,9 @@ func TestLatencyNamesRaft(t *testing.T) {
 		s.delays.recordCommits()
 	})
 	w.doctorSays("raft-commit: A majority", "WAL")
+	w.doctorSays("raft-commit", "is a follower")
+	c.agree()
+	c.dial(1).doctorSays("is a follower", "raft-commit")
 }
 
 func TestLatencyNamesCollector(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
 	s.slow = slowLog{CommandLog: stats.NewCommandLog(cfg, clk), config: cfg, running: &s.running, busy: &s.busy, trace: s.opts.SlowRun}
-	s.latency = stats.Latency{Config: cfg, Clock: clk, Collecting: s.delays.collecting}
+	s.latency = stats.Latency{Config: cfg, Clock: clk, Collecting: s.delays.collecting, Follows: func() bool { return !s.member.leads }}
 	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits, config: cfg, member: &s.member,
 		latency: &s.latency, store: &s.store}
 	if s.opts.Kernel == nil { // a simulation must not depend on the real collector

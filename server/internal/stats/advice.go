@@ -67,3 +67,11 @@ func (l *Latency) advise(b *strings.Builder, events []string) {
 		b.WriteByte('\n')
 	}
 }
+
+func (l *Latency) followerNote() string {
+	if l.Follows == nil || !l.Follows() {
+		return ""
+	}
+	return "\nThis report covers only this node, which is a follower. Writes and scripts run on the leader, so ask it too: " +
+		"evald cluster status has its address.\n"
+}

@@ -19,6 +19,8 @@ type Latency struct {
 	Clock  *clock.Clock
 	// Collecting, if set, reports whether the garbage collector ran during the last nanos.
 	Collecting func(nanos int64) bool
+	// Follows, if set, reports whether another node is the Raft leader.
+	Follows func() bool
 
 	events map[string]*latencyEvent
 }
@@ -191,7 +193,7 @@ func (l *Latency) doctor(x *command.Ctx) error {
 	if len(l.events) == 0 {
 		x.Reply.Verbatim("txt", "Dave, no latency spike was observed during the lifetime of this Redis instance, not "+
 			"in the slightest bit. I honestly think you ought to sit down calmly, take a stress pill, and think "+
-			"things over.\n")
+			"things over.\n"+l.followerNote())
 		return nil
 	}
 	var b strings.Builder
@@ -217,6 +219,7 @@ func (l *Latency) doctor(x *command.Ctx) error {
 	}
 	b.WriteString("\nWhat to do:\n\n")
 	l.advise(&b, names)
+	b.WriteString(l.followerNote())
 	x.Reply.Verbatim("txt", b.String())
 	return nil
 }
