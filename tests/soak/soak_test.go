@@ -28,11 +28,14 @@ var (
 	connections = flag.Int("connections", 200, "how many connections there are; a tenth is hostile")
 	maxMemory   = flag.Int("maxmemory", 64, "in MB")
 	// A machine that is busy with other things tells nothing about times.
-	strict = flag.Bool("strict", false, "fail if honest clients wait over 3x the idle-listener baseline, or if the process takes more than 1.2 times maxmemory")
+	strict = flag.Bool("strict", false, "fail if honest clients wait over 3x the idle-listener baseline, or if the process exceeds the sizing rule")
 )
 
 // workers is how many honest clients ask at the same time.
 const workers = 16
+
+// largeCommandsMB is what the sizing rule of docs/operate/memory.md adds for commands and replies of megabytes.
+const largeCommandsMB = 50
 
 // server is the process under test.
 type server struct {
@@ -107,7 +110,7 @@ func TestSoak(t *testing.T) {
 	honest := s.clients(t)
 	long := time.Duration(*minutes * float64(time.Minute))
 	short := min(long, 30*time.Second)
-	alone := s.work(t, honest, short).p99()
+	alone := s.work(t, honest, short, 0).p99()
 	elsewhere := s.besideHostile(t, honest, listener(t), short).p99()
 	files, goroutines := s.files(t), s.goroutines(t)
 	beside := s.besideHostile(t, honest, s.addr, long).p99()
@@ -188,7 +191,10 @@ func (s *server) besideHostile(t *testing.T, honest []*respclient.Client, addr s
 			}
 		})
 	}
-	return s.work(t, honest, long)
+	if addr != s.addr {
+		return s.work(t, honest, long, 0)
+	}
+	return s.work(t, honest, long, largeCommandsMB)
 }
 
 // fill writes twice as much as the server may hold.
@@ -215,7 +221,7 @@ func fill(t *testing.T, c *respclient.Client) {
 }
 
 // work lets the honest clients ask in turn. It returns their latencies, and watches the memory.
-func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Duration) latencies {
+func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Duration, extraMB int) latencies {
 	end := time.Now().Add(long)
 	took := make([][]time.Duration, workers)
 	var run sync.WaitGroup
@@ -248,8 +254,8 @@ func (s *server) work(t *testing.T, honest []*respclient.Client, long time.Durat
 	most := s.watch(t, end)
 	run.Wait()
 	t.Logf("at most %d MB resident with maxmemory %d MB", most>>20, *maxMemory)
-	if limit := *maxMemory << 20 / 5 * 6; s.strict && most > limit {
-		t.Errorf("the process takes up to %d MB, 1.2 times maxmemory are %d", most>>20, limit>>20)
+	if limit := (*maxMemory + max(*maxMemory/5, 70) + extraMB) << 20; s.strict && most > limit {
+		t.Errorf("the process takes up to %d MB, and the sizing rule allows %d", most>>20, limit>>20)
 	}
 	return slices.Sorted(slices.Values(slices.Concat(took...)))
 }
