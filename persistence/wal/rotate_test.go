@@ -119,3 +119,41 @@ func TestOverwritingReadsNothing(t *testing.T) {
 		t.Errorf("%d blocks were read, and %d of %d bytes recovered", cold.reads, got.Len(), want.Len())
 	}
 }
+
+// A log with many released files rotates several times between two syncs. The power fails after each append.
+func TestRotationsWithoutSync(t *testing.T) {
+	for seed := range testseed.Range(uint64(30)) {
+		rng := rand.New(rand.NewPCG(seed, 4))
+		fs := vfs.NewCrashableMem()
+		j := newJournal(t, testOptions(fs))
+		for range 25 {
+			must(t, j.add(4))
+		}
+		must(t, j.Release(j.Newest()))
+		synced := 0
+		for i := range 30 {
+			if i <= int(seed%2) || i == 20 { // the release counts after the second sync
+				must(t, j.Sync())
+				synced = len(j.places)
+			}
+			must(t, j.add(4))
+			clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 30, RNG: rng})
+			if _, oldest, newest, err := j.reopen(testOptions(clone)); err != nil || oldest > 100 || int(newest) < synced {
+				t.Fatalf("seed %d, append %d: records %d to %d and error %v, want 100 to %d", seed, i, oldest, newest, err, synced)
+			}
+		}
+	}
+}
+
+// A torn record destroys the old content of its file. Another record must then say that this was released.
+func TestReuseWaitsForTheRelease(t *testing.T) {
+	fs, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(testseed.First(), 5))
+	l := newLetters(t, fs, strings.Repeat("x", 200))
+	must(t, errors.Join(l.Release(l.Newest()), l.Sync()))
+	_, err := l.Append(Record{Data: make([]byte, block*3/2)})
+	must(t, err)
+	for range 100 {
+		clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
+		must(t, New(testOptions(clone)).Recover(0, func(Record) error { return nil }))
+	}
+}
