@@ -5,10 +5,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"regexp"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -25,9 +23,6 @@ const (
 
 	bystanderGoal = 2 * time.Millisecond // p99 of a bystander's PING
 	killGoal      = 20 * time.Millisecond
-
-	// While the collector marks, no CPU is idle, and Linux lets a thread wait for one until the next scheduler tick (CONFIG_HZ=250).
-	schedulerTick = 4 * time.Millisecond
 )
 
 func text(c *respclient.Client, args ...string) string {
@@ -172,53 +167,22 @@ func testKill(t *testing.T, concurrency string) {
 	// Where the machine itself is slower than the goal, nothing can be told from it.
 	goal = max(goal, 2*b.percentile(0.99))
 	t.Logf("without a script: p50 %v, p99 %v, max %v", b.percentile(0.5), b.percentile(0.99), b.percentile(1))
-	t.Logf("%-26s %8s %10s %10s %10s %10s %4s", "script", "answers", "p50", "p99", "max", "killed in", "GCs")
+	t.Logf("%-26s %8s %10s %10s %10s %10s", "script", "answers", "p50", "p99", "max", "killed in")
 	for _, tr := range all {
-		meets := func() bool { return tr.meets(t, c, addr, length, goal) }
-		if meets() || !*strict {
-			continue
-		}
-		// One pause of the host decides the p99 of a round, so the median of five counts.
-		missed := 1
-		for range 4 {
-			if !meets() {
-				missed++
+		b, took := tr.run(t, addr, length)
+		mark := ""
+		if b.percentile(0.99) > goal || took > killGoal {
+			mark = "  SLOW"
+			if *strict {
+				t.Errorf("%s: p99 %v, killed in %v", tr.name, b.percentile(0.99), took)
 			}
 		}
-		if missed > 2 {
-			t.Errorf("%s: slow in %d of 5 rounds", tr.name, missed)
+		t.Logf("%-26s %8d %10v %10v %10v %10v%s", tr.name, len(b.took), b.percentile(0.5).Round(time.Microsecond), b.percentile(0.99).Round(time.Microsecond),
+			b.percentile(1).Round(time.Microsecond), took.Round(time.Microsecond), mark)
+		if got := text(c, "GET", "written") + text(c, "LLEN", "list"); got != "2000" {
+			t.Fatalf("%s left something behind: %q", tr.name, got)
 		}
 	}
-}
-
-// meets runs and logs one round, and reports whether it has met the goals.
-func (tr trial) meets(t *testing.T, c *respclient.Client, addr string, length, goal time.Duration) bool {
-	before := collections(t, c)
-	b, took := tr.run(t, addr, length)
-	collected, tail := collections(t, c)-before, goal
-	if collected > 0 {
-		tail += schedulerTick
-	}
-	mark := ""
-	if b.percentile(0.99) > tail || b.percentile(0.5) > goal/2 || took > killGoal {
-		mark = "  SLOW"
-	}
-	at := func(p float64) time.Duration { return b.percentile(p).Round(time.Microsecond) }
-	t.Logf("%-26s %8d %10v %10v %10v %10v %4d%s", tr.name, len(b.took), at(0.5), at(0.99), at(1), took.Round(time.Microsecond),
-		collected, mark)
-	if got := text(c, "GET", "written") + text(c, "LLEN", "list"); got != "2000" {
-		t.Fatalf("%s left something behind: %q", tr.name, got)
-	}
-	return mark == ""
-}
-
-func collections(t *testing.T, c *respclient.Client) int {
-	m := regexp.MustCompile(`cycles (\d+)`).FindStringSubmatch(text(c, "MEMORY", "MALLOC-STATS"))
-	if m == nil {
-		t.Fatal("MEMORY MALLOC-STATS has no count of collections")
-	}
-	n, _ := strconv.Atoi(m[1])
-	return n
 }
 
 // fill makes the data that the scripts read.
