@@ -286,6 +286,7 @@ func TestNodeWithStalledDisk(t *testing.T) {
 		c := newNodes(t, 3)
 		defer c.close()
 		old := c.lead()
+		synctest.Wait() // a Step in flight could take the first write, and this transport has no other reader to take over
 		old.disk.stall(true)
 		s, began, acknowledged, longest := old, time.Now(), time.Now(), time.Duration(0)
 		for time.Since(began) < 4*time.Second {
