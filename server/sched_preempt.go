@@ -21,6 +21,7 @@ type preemption struct {
 	levels []*level // the loops' buffers, one for each script that is preempted
 	depth  int      // so many scripts are preempted
 	turned int64    // when the last such turn was, ns
+	served int64    // when the last one had events, ns; 0: the loop has yielded its CPU since
 	waits  []yielded
 	blocks []*wait // blocking commands whose keys have changed, but that need others of a script
 }
@@ -104,6 +105,10 @@ func (g *gate) addLate(c *conn) {
 // goroutines.
 const idlePreemption = 1_000_000
 
+// silentClient is the time, in ns, after which the loop yields its CPU once if no request has followed a nested turn. Linux may wake a
+// client of the same machine on the CPU that sent its reply, where it waits behind the script until the next scheduler tick.
+const silentClient = 600_000
+
 // othersWait reports whether a nested turn has anything to do. It waits for that up to wait ms. If short
 // is set, clients whose last command was long do not count.
 func (s *Server) othersWait(wait int, short bool) bool {
@@ -123,7 +128,15 @@ func (s *Server) othersWait(wait int, short bool) bool {
 	if len(kept) > 0 || s.batch.next < s.batch.end || s.store != nil && s.store.Durable() != s.gate.durable {
 		return true
 	}
-	return !short && s.env.Nanotime()-s.preempt.turned > min(idlePreemption, s.scripts.Limits.AsideAfter)
+	if short {
+		return false
+	}
+	now := s.env.Nanotime()
+	if s.preempt.served != 0 && now-s.preempt.served > silentClient {
+		s.preempt.served = 0
+		s.yieldCPU()
+	}
+	return now-s.preempt.turned > min(idlePreemption, s.scripts.Limits.AsideAfter)
 }
 
 // maxDelay is how long, in ns, others may hold up a command that is preempted, beside the time that it takes itself.
@@ -185,6 +198,9 @@ func (s *Server) nestedTurn() {
 	s.preempt.depth--
 	l.client, l.ctx, l.running, l.pushes, l.buf = nil, command.Ctx{}, running{}, pushes{}, nil
 	s.preempt.turned = s.env.Nanotime()
+	if len(l.events) > 0 {
+		s.preempt.served = s.preempt.turned
+	}
 	s.delays.End(s.preempt.turned)
 	s.running.away += s.preempt.turned - began
 	if s.ending.stopped { // what the script has changed is dropped; everything else is committed
