@@ -131,7 +131,7 @@ restart-memory: ## [checks/durability] peak RSS stays within 1.3x of maxmemory 4
 	$(GO) test -count=1 -v -timeout 20m -run RestartMemory ./tests/cluster -args -maxmemory 450
 rollback: ## [checks/scripting] 100,000 random scripts that fail: each must roll back completely
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000 -seed $(seed)
-script-kill: ## [checks/scripting] hostile scripts are stopped within 20 ms, and others answered within 2
+script-kill: ## [checks/scripting] hostile scripts are stopped within 20 ms, and others answered within 2, or 5 with garbage collections
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
 .PHONY: large-values
 large-values: ## [checks/durability] the default limits accept what Redis accepts, on one server and in a cluster; needs 12 GB of memory

@@ -5,8 +5,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +25,10 @@ const (
 
 	bystanderGoal = 2 * time.Millisecond // p99 of a bystander's PING
 	killGoal      = 20 * time.Millisecond
+
+	// While the collector marks, no CPU is idle, and a thread can wait for one until the next scheduler tick: 4 ms with CONFIG_HZ=250.
+	// A trial with a collection has this p99, and bystanderGoal as its p90.
+	collectingGoal = 5 * time.Millisecond
 )
 
 func text(c *respclient.Client, args ...string) string {
@@ -167,22 +173,36 @@ func testKill(t *testing.T, concurrency string) {
 	// Where the machine itself is slower than the goal, nothing can be told from it.
 	goal = max(goal, 2*b.percentile(0.99))
 	t.Logf("without a script: p50 %v, p99 %v, max %v", b.percentile(0.5), b.percentile(0.99), b.percentile(1))
-	t.Logf("%-26s %8s %10s %10s %10s %10s", "script", "answers", "p50", "p99", "max", "killed in")
+	t.Logf("%-26s %8s %10s %10s %10s %10s %4s", "script", "answers", "p50", "p99", "max", "killed in", "GCs")
 	for _, tr := range all {
+		before := collections(t, c)
 		b, took := tr.run(t, addr, length)
+		collected, tail := collections(t, c)-before, goal
+		if collected > 0 {
+			tail = max(goal, collectingGoal)
+		}
 		mark := ""
-		if b.percentile(0.99) > goal || took > killGoal {
+		if b.percentile(0.9) > goal || b.percentile(0.99) > tail || took > killGoal {
 			mark = "  SLOW"
 			if *strict {
-				t.Errorf("%s: p99 %v, killed in %v", tr.name, b.percentile(0.99), took)
+				t.Errorf("%s: p90 %v, p99 %v, killed in %v", tr.name, b.percentile(0.9), b.percentile(0.99), took)
 			}
 		}
-		t.Logf("%-26s %8d %10v %10v %10v %10v%s", tr.name, len(b.took), b.percentile(0.5).Round(time.Microsecond), b.percentile(0.99).Round(time.Microsecond),
-			b.percentile(1).Round(time.Microsecond), took.Round(time.Microsecond), mark)
+		t.Logf("%-26s %8d %10v %10v %10v %10v %4d%s", tr.name, len(b.took), b.percentile(0.5).Round(time.Microsecond),
+			b.percentile(0.99).Round(time.Microsecond), b.percentile(1).Round(time.Microsecond), took.Round(time.Microsecond), collected, mark)
 		if got := text(c, "GET", "written") + text(c, "LLEN", "list"); got != "2000" {
 			t.Fatalf("%s left something behind: %q", tr.name, got)
 		}
 	}
+}
+
+func collections(t *testing.T, c *respclient.Client) int {
+	m := regexp.MustCompile(`cycles (\d+)`).FindStringSubmatch(text(c, "MEMORY", "MALLOC-STATS"))
+	if m == nil {
+		t.Fatal("MEMORY MALLOC-STATS has no count of collections")
+	}
+	n, _ := strconv.Atoi(m[1])
+	return n
 }
 
 // fill makes the data that the scripts read.
