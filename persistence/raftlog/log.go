@@ -311,6 +311,17 @@ func (l *Log) Tail() uint64 {
 // Release drops entries that nobody needs: the tables have them on disk up to the index tables, and so have all live
 // followers up to the index followers. A slow follower is waited for while the log is not larger than KeepBytes.
 func (l *Log) Release(tables, followers uint64) error {
+	first, err := l.trim(tables, followers)
+	if err != nil {
+		return err
+	}
+	// Without a lock: removing a file takes tens of milliseconds, and all followers do it at the same time. Even if first is 0, earlier
+	// releases may count by now.
+	return l.wal.Release(first)
+}
+
+// trim drops the entries for Release. It returns the oldest record that is still needed, or 0 if it has dropped none.
+func (l *Log) trim(tables, followers uint64) (uint64, error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.mu.Lock()
@@ -323,7 +334,7 @@ func (l *Log) Release(tables, followers uint64) error {
 	index := min(tables, followers)
 	if index <= old {
 		l.mu.Unlock()
-		return l.wal.Release(0) // earlier releases may count by now
+		return 0, nil
 	}
 	l.drop(index)
 	l.hard.commit = max(l.hard.commit, index) // the tables may have been given more than Append was told of
@@ -335,13 +346,10 @@ func (l *Log) Release(tables, followers uint64) error {
 	l.mu.Unlock()
 	// The newest hard state may be among what is released. So it is written again.
 	number, err := l.wal.Append(stateRecord(wal.State, before, hard))
-	if err != nil {
-		return err
-	}
 	if first == 0 {
 		first = number
 	}
-	return l.wal.Release(first)
+	return first, err
 }
 
 // drop drops the entries up to index.
