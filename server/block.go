@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -48,8 +49,8 @@ type waits struct {
 	member    *member
 	paused    *pauser
 	running   *running
-	contain   func(c *conn, x *command.Ctx, db *engine.DB, from int, units uint64)
-	endUnit   func(c *conn, from int)
+	contain   func(c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64)
+	endUnit   func(c *conn, from output.Mark)
 	ownUnit   func(f func()) (ok bool)
 
 	awaited map[string]*awaitedKey
@@ -218,9 +219,9 @@ func (t *waits) serve() {
 // rerun runs a parked command again.
 func (t *waits) rerun(w *wait) {
 	c := w.c
-	from := len(c.out.Buf)
+	from := c.out.Mark()
 	x := &t.ctx
-	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = w.db, c, w.spec, w.args, &c.out, command.Rerun
+	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = w.db, c, w.spec, w.args, c.out.Writer(), command.Rerun
 	w.again = false
 	outer := t.running.client
 	t.running.client = c
@@ -230,7 +231,7 @@ func (t *waits) rerun(w *wait) {
 }
 
 // rerunUnit runs the command as a unit. The wait ends unless the command must go on waiting.
-func (t *waits) rerunUnit(w *wait, x *command.Ctx, from int) {
+func (t *waits) rerunUnit(w *wait, x *command.Ctx, from output.Mark) {
 	defer t.contain(w.c, x, w.c.DB, from, t.running.units)
 	t.running.replyAt, t.running.asOther = from, false
 	t.ks.Begin(true)
@@ -263,8 +264,8 @@ func (t *waits) expire() {
 // timeOut replies to a parked command as if its time were over, and counts the call.
 func (t *waits) timeOut(w *wait) {
 	w.spec.Usage().Add(0) // the time of waiting is not counted
-	from := len(w.c.out.Buf)
-	w.timeout(&w.c.out)
+	from := w.c.out.Mark()
+	w.timeout(w.c.out.Writer())
 	if w.shows {
 		w.c.s.gate.hold(w.c, from, w.saw)
 	}
@@ -278,8 +279,8 @@ func (t *waits) fail(w *wait, text string) {
 	u.Add(0)
 	u.Failed++
 	t.stats.CountError(text)
-	from := len(w.c.out.Buf)
-	w.c.out.Error(text)
+	from := w.c.out.Mark()
+	w.c.out.Writer().Error(text)
 	w.c.markServerError(from)
 	t.clients.wrote(w.c)
 	t.unblock(w.c)
@@ -309,9 +310,10 @@ func (t *waits) later(x *command.Ctx, start func(done func(reply []byte, err err
 			case err != nil:
 				t.fail(w, errorText(err))
 			default:
-				c.out.Buf = append(c.out.Buf, reply...)
+				from := c.out.Mark()
+				c.out.Append(reply)
 				if w.spec.Placement != command.WithJob { // TRIGGER RUN replies the error of a job
-					c.markServerError(len(c.out.Buf) - len(reply))
+					c.markServerError(from)
 				}
 				t.clients.wrote(c)
 				t.unblock(c)

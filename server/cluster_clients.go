@@ -24,7 +24,7 @@ func (cc *connectionCommands) includeOthers(me *conn, x *command.Ctx) func(answe
 	case me.s.specs.clientKill:
 		add = cc.killOthers(me, x)
 	}
-	resp3 := me.out.RESP3
+	resp3 := me.out.Writer().RESP3
 	return func(answer []byte) []byte {
 		if add == nil {
 			return answer

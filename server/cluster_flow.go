@@ -72,7 +72,7 @@ func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
 	switch {
 	case excess > maxExcess || size >= smallWrite:
 		b.delay(c, x.Args, untilDrained)
-	case len(c.holds) > 0:
+	case c.out.Held():
 		b.delay(c, x.Args, untilOwnCommit)
 	default:
 		return false
@@ -107,7 +107,7 @@ func (b *backpressure) release() {
 		switch {
 		case !c.delayed(): // gone, or resumed by the end of a pause
 			return true
-		case c.flowWait == untilOwnCommit && c.saw <= b.gate.durable, c.flowWait == untilDrained && excess == 0:
+		case c.flowWait == untilOwnCommit && c.out.Saw() <= b.gate.durable, c.flowWait == untilDrained && excess == 0:
 			c.flowWait = notDelayed
 		case c.flowWait == untilDrained && excess <= maxExcess && b.gate.durable > b.turn:
 			c.flowWait, b.turn = admitted, b.commits.newest

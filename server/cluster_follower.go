@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // following is the part of member that only this file uses.
@@ -68,7 +69,7 @@ func (s *Server) apply(f func(*engine.Applier) error) error {
 		m.applier = s.ks.NewApplier()
 		m.applier.EndUnit = func() {
 			s.scripts.Changed()
-			s.endUnit(nil, 0)
+			s.endUnit(nil, output.Mark{})
 		}
 	}
 	m.applier.Begin()
@@ -125,7 +126,7 @@ func (s *Server) stepDown() {
 // releaseClient lets a client of a leader that steps down continue elsewhere, or closes it.
 func (s *Server) releaseClient(c *conn) {
 	switch {
-	case c.saw > s.gate.durable: // the outcome of its command is unknown
+	case c.out.Saw() > s.gate.durable: // the outcome of its command is unknown
 		s.clients.flush(c)
 		s.clients.close(c)
 	case c.awaitsEvents() && (s.member.modeOf(c) != modeCluster || c.socket == nil): // only the leader has them

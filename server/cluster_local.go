@@ -98,7 +98,7 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 		x.Spec.Usage().Rejected++
 		p.reject(c, x.Spec, p.busy.refusal.Error())
 		return true
-	case c.saw > p.router.gate.durable: // its earlier writes come first
+	case c.out.Saw() > p.router.gate.durable: // its earlier writes come first
 		p.flow.delay(c, x.Args, untilOwnCommit)
 		return true
 	}
@@ -153,10 +153,10 @@ func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 // describeProxied replies the origin's ID and the line of CLIENT LIST for each client that a node proxies.
 func (p *peers) describeProxied(c *conn, node uint64) {
 	list := slices.DeleteFunc(slices.Clone(p.clients.all), func(other *conn) bool { return other.origin.node != node })
-	c.out.Array(2 * len(list))
+	c.out.Writer().Array(2 * len(list))
 	for _, other := range list {
-		c.out.Bulk(decimal(other.origin.id))
-		c.out.BulkString(other.describe())
+		c.out.Writer().Bulk(decimal(other.origin.id))
+		c.out.Writer().BulkString(other.describe())
 	}
 }
 

@@ -70,7 +70,7 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 		p.clients.close(c)
 		return nil
 	}
-	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Buf[c.sent:]), Input: c.remainingInput(args)}
+	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Sendable()), Input: c.remainingInput(args)}
 	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(p.member.view.Self), decimal(c.id), []byte(c.laddr),
 		decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
 	standIn := c.standIn()
@@ -93,14 +93,14 @@ func (c *conn) remainingInput(args [][]byte) []byte {
 // portable reports whether the connection can continue at another node: nothing that it has begun is left here, and
 // nothing is held back.
 func (c *conn) portable() bool {
-	return c.Portable() && !c.s.scripts.Debugging(c.id) && !c.isReplica() && c.flags&(hungUp|closeAfter) == 0 && len(c.holds) == 0
+	return c.Portable() && !c.s.scripts.Debugging(c.id) && !c.isReplica() && c.flags&(hungUp|closeAfter) == 0 && !c.out.Held()
 }
 
 // handBack returns a portable client to its relay. args is as for remainingInput.
 func (p *peers) handBack(c *conn, args [][]byte) {
 	p.member.handBacks.Add(1)
-	c.stream().HandBack(c.out.Buf[c.sent:], c.remainingInput(args), p.member.handBacks.Done)
-	c.sent = len(c.out.Buf)
+	c.stream().HandBack(c.out.Sendable(), c.remainingInput(args), p.member.handBacks.Done)
+	c.out.Sent(c.out.Unsent())
 	c.flags |= closeAfter
 	p.clients.close(c)
 }

@@ -220,7 +220,7 @@ func (p *peers) dialLink(store ClusterStore, n cluster.Node) {
 		c.flags, c.shared = c.flags|link|fromNode, sharesSocket(nc)
 		p.clients.add(c)
 		c.Name = n.Name()
-		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(p.member.name()))
+		c.out.Append(appendCall(nil, []byte("MESSAGES"), []byte(p.member.name())))
 		p.clients.wrote(c)
 		p.member.links[n.ID] = c
 		return true

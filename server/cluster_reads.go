@@ -21,16 +21,12 @@ func (rt *router) confirmReads() bool {
 	}
 	held := false
 	for _, c := range rt.clients.dirty {
-		from := max(c.sent, c.settled)
-		if n := len(c.holds); n > 0 {
-			from = max(from, c.holds[n-1].from)
-		}
-		if from < len(c.out.Buf) {
+		if from := c.out.Unconfirmed(); c.out.Grew(from) {
 			rt.gate.hold(c, from, rt.ks.Turn())
 			held = true
 		}
 		if !c.executing() { // else each release of an earlier reply would hold the later ones again, for ever
-			c.settled = len(c.out.Buf)
+			c.out.Confirm()
 		}
 	}
 	return held

@@ -22,7 +22,7 @@ func TestOnlyALeaseLetsAReadSkipTheQuorum(t *testing.T) {
 				defer s.clients.close(reader)
 				s.execute(reader, bytes.Fields([]byte("GET k")))
 				s.router.confirmReads()
-				if got, want := len(reader.holds) > 0, mode == "quorum" || !lease; got != want {
+				if got, want := reader.out.Held(), mode == "quorum" || !lease; got != want {
 					t.Errorf("cluster-reads %s, lease %v: the reply is held: %v, want %v", mode, lease, got, want)
 				}
 			})

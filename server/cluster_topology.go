@@ -407,7 +407,7 @@ func (m *member) clusterLinks(x *command.Ctx) error {
 		r.BulkString("events")
 		r.BulkString("r")
 		r.BulkString("send-buffer-allocated")
-		r.Int(int64(cap(c.out.Buf)))
+		r.Int(int64(c.out.Cap()))
 		r.BulkString("send-buffer-used")
 		r.Int(int64(c.unsent()))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 )
@@ -388,24 +389,15 @@ func clientReply(x *command.Ctx) error {
 	return nil
 }
 
-// dropReply removes the command's reply, which begins at offset from, if CLIENT REPLY has turned it off. It
+// dropReply removes the command's reply, which begins at from, if CLIENT REPLY has turned it off. It
 // keeps the confirmations of subscriptions.
-func dropReply(c *conn, from int) {
+func dropReply(c *conn, from output.Mark) {
 	spec := c.last
 	confirms := spec != nil && spec.Parent() == nil && spec.Flags&command.PubSub != 0 && spec.Flags&command.NoScript != 0
-	if c.Replies.Silent() && !confirms && len(c.out.Buf) > from {
-		c.takeBack(from)
-		c.silent = c.saw
+	if c.Replies.Silent() && !confirms && c.out.Grew(from) {
+		c.out.Mute(from)
 	}
 	c.Replies = c.Replies.Advance()
-}
-
-// takeBack removes the output from offset from on.
-func (c *conn) takeBack(from int) {
-	c.out.Buf = c.out.Buf[:from]
-	for n := len(c.holds); n > 0 && c.holds[n-1].from >= from; n-- {
-		c.holds = c.holds[:n-1]
-	}
 }
 
 // clientUnblock ends the wait of a blocked client. CLIENT UNBLOCK id [TIMEOUT | ERROR]

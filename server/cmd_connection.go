@@ -57,7 +57,7 @@ func ping(x *command.Ctx) error {
 		return command.WrongArity(x.Spec.Name)
 	}
 	c, isConn := x.Client.(*conn)
-	if isConn && x.Mode&command.InScript == 0 && c.Subs.Count() > 0 && !c.out.RESP3 {
+	if isConn && x.Mode&command.InScript == 0 && c.Subs.Count() > 0 && !c.out.Writer().RESP3 {
 		x.Reply.Array(2)
 		x.Reply.BulkString("pong")
 		if len(x.Args) == 2 {
@@ -195,7 +195,7 @@ func (cc *connectionCommands) hello(x *command.Ctx) error {
 	if setName != nil {
 		c.Name = *setName
 	}
-	c.RESP3, c.out.RESP3 = proto == 3, proto == 3
+	c.RESP3, c.out.Writer().RESP3 = proto == 3, proto == 3
 	if raft {
 		c.SeesRaft = true
 		c.KnowsCluster = cc.member.redirects(c)

@@ -141,7 +141,7 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command
 	spec, args := x.Spec, x.Args
 	x.Reply.Array(len(queue))
 	for _, q := range queue {
-		from := len(c.out.Buf)
+		from := c.out.Mark()
 		x.Spec, x.Args, x.Mode = q.Spec, q.Args, command.InMulti
 		err := c.Allowed(x)
 		if err != nil {
@@ -155,7 +155,7 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command
 			failed = "ERR the transaction exceeds max-unit-bytes"
 			break
 		}
-		if reply := c.out.Buf[from:]; stop && len(reply) > 0 && reply[0] == '-' {
+		if reply := c.out.Reply(from); stop && len(reply) > 0 && reply[0] == '-' {
 			failed = string(reply[1:bytes.IndexByte(reply, '\r')])
 			break
 		}
@@ -167,7 +167,7 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command
 // runWhole runs the commands of a transaction. If runQueue stops early, runWhole undoes all that they did
 // to the data, and drops their messages and replies.
 func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []session.Command) error {
-	save, mark, db, from := t.ks.Savepoint(), t.pushes.list.len(), c.DB, len(c.out.Buf)
+	save, mark, db, from := t.ks.Savepoint(), t.pushes.list.len(), c.DB, c.out.Mark()
 	failed := t.runQueue(c, x, queue, t.config.MultiRollback)
 	if failed == "" {
 		t.ks.Release(save)
@@ -175,7 +175,8 @@ func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []session.Command
 	}
 	t.ks.RollbackTo(save)
 	t.pushes.drop(mark)
-	c.out.Buf, c.DB, x.DB = c.out.Buf[:from], db, db
+	c.out.TakeBack(from)
+	c.DB, x.DB = db, db
 	return command.Error(execAborted + failed[skipCode(failed):])
 }
 

@@ -108,14 +108,14 @@ func (h *hub) commands() []command.Spec {
 
 // confirm writes the confirmation that a subscription has begun or ended. name is nil if there was none to end.
 func (c *conn) confirm(kind string, name []byte, n int) {
-	c.out.Push(3)
-	c.out.BulkString(kind)
+	c.out.Writer().Push(3)
+	c.out.Writer().BulkString(kind)
 	if name == nil {
-		c.out.Nil()
+		c.out.Writer().Nil()
 	} else {
-		c.out.Bulk(name)
+		c.out.Writer().Bulk(name)
 	}
-	c.out.Int(int64(n))
+	c.out.Writer().Int(int64(n))
 }
 
 func (h *hub) subscriber(i int) command.Handler {

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/session"
@@ -71,13 +72,9 @@ type conn struct {
 	laddr     string
 	flags     connFlags
 	in        resp.Reader
-	out       resp.Writer // everything not yet sent, held replies included
-	sent      int         // bytes of out.Buf that were sent
-	holds     []hold      // replies in out that wait for a commit
-	saw       uint64      // the newest turn that it has written to, or read from before that was durable
-	silent    uint64      // the same, as of its last dropped reply. Later replies wait for that turn
-	settings  uint64      // the turn in which a proxied client has changed a user or parameter, until that is durable
-	userTime  *userTime   // of user; nil until it is needed
+	out       output.Buffer
+	settings  uint64    // the turn in which a proxied client has changed a user or parameter, until that is durable
+	userTime  *userTime // of user; nil until it is needed
 
 	created   int64 // uptime
 	active    int64 // uptime of the last command
@@ -93,17 +90,14 @@ type conn struct {
 	slot    int              // of the running command's keys, in a cluster
 	queued  int              // bytes of messages that the running unit has for this client
 	names   int              // bytes of the keys that it watches, and of the channels and prefixes that it has subscribed to
-	notices int              // bytes of output that are invalidations, and may not have been sent: see recount
 	index   int              // in clients.all
 	counted int              // its share of clients.memory
 	awaited int              // its share of clients.awaited
 	charged rest.Share       // of rest-max-memory, for the output of a request
 
-	late      *output // messages that came while its command was preempted
-	settled   int     // the output up to here is confirmed, or held until it is: see cluster_reads.go
-	confirmed uint64  // a follower may run the commands up to this received byte
-	gaveUp    uint64  // the commands up to this received byte wait for no leader
-	parkedAt  int64   // uptime at which its command began to wait for one
+	confirmed uint64 // a follower may run the commands up to this received byte
+	gaveUp    uint64 // the commands up to this received byte wait for no leader
+	parkedAt  int64  // uptime at which its command began to wait for one
 
 	flowWait    flowWait // see cluster_flow.go
 	inputPaused bool     // by paceInput
@@ -134,7 +128,7 @@ func (s *Server) newConn() *conn {
 	c := &conn{s: s, id: s.clients.lastID, transport: transport.None{}, created: s.clock.Uptime, active: s.clock.Uptime}
 	c.KnowsCluster = s.member.redirects(c)
 	c.in.MaxBulk, c.in.Spare = s.config.ProtoMaxBulkLen, &s.sockets.spareIn
-	c.out.Spare = &s.sockets.spareOut
+	c.out.Writer().Spare = &s.sockets.spareOut
 	c.resetSession()
 	return c
 }
@@ -153,7 +147,7 @@ func (c *conn) setUser(u *acl.User, authenticated bool) {
 
 // sessionChanged updates what derives from the session's user and protocol.
 func (c *conn) sessionChanged() {
-	c.userTime, c.in.Unauthenticated, c.out.RESP3 = nil, c.Anonymous, c.RESP3
+	c.userTime, c.in.Unauthenticated, c.out.Writer().RESP3 = nil, c.Anonymous, c.RESP3
 	if c.live != nil {
 		c.s.live.userChanged(c)
 	}

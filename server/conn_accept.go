@@ -89,8 +89,8 @@ func (s *Server) admit(c *conn) bool {
 	}
 	if refuse != "" {
 		s.stats.RejectedConnections++
-		c.out.Error(refuse)
-		c.transport.Send(c.out.Buf)
+		c.out.Writer().Error(refuse)
+		c.transport.Send(c.out.Sendable())
 		c.transport.Close(true)
 		return false
 	}

@@ -41,7 +41,7 @@ func (l *clients) drainNearLimit(c *conn) {
 func (l *clients) drainLarge(fits func() bool) {
 	var list []*conn
 	for _, c := range l.all {
-		if c.awaitsRoom() && c.sent < c.free() {
+		if c.awaitsRoom() && len(c.out.Sendable()) > 0 {
 			list = append(list, c)
 		}
 	}

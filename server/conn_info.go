@@ -20,7 +20,7 @@ func (c *conn) describe() string {
 		cmd = c.last.FullName()
 	}
 	resp := 2
-	if c.out.RESP3 {
+	if c.out.Writer().RESP3 {
 		resp = 3
 	}
 	redirect := int64(-1)
@@ -56,7 +56,7 @@ func (c *conn) describe() string {
 		(s.clock.Uptime-c.created)/1000, (s.clock.Uptime-c.active)/1000, c.flagLetters(),
 		c.DB.Index(), sub, psub, ssub, multi,
 		used, free, c.Tx.Bytes,
-		cap(c.out.Buf), cap(c.out.Buf), obl, oll, omem,
+		c.out.Cap(), c.out.Cap(), obl, oll, omem,
 		c.memory(), c.eventLetters(), cmd, user,
 		redirect, resp, c.LibName, c.LibVer)
 }
@@ -64,7 +64,7 @@ func (c *conn) describe() string {
 // memory estimates the bytes that the client takes.
 func (c *conn) memory() int {
 	used, free := c.in.Buffered()
-	n := 1024 + used + free + c.socket.ReadAhead() + cap(c.out.Buf) + c.Tx.Memory() + c.names
+	n := 1024 + used + free + c.socket.ReadAhead() + c.out.Cap() + c.Tx.Memory() + c.names
 	// A transport does not report when it has sent less than keepOutput. What waits only for an I/O thread is not the client's doing.
 	if unsent := c.transport.Unsent(); unsent > keepOutput && !c.socket.Draining() {
 		n += unsent

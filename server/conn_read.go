@@ -164,7 +164,7 @@ const halfClosedTimeout = 1000
 
 // awaitsOnlyCommit reports whether all commands of c have run, and their replies are held or just released. Redis would have sent them
 // before it saw the end of the input, so clients such as `nc -N` and ioredis expect them.
-func (c *conn) awaitsOnlyCommit() bool { return c.sent < len(c.out.Buf) && c.finished() }
+func (c *conn) awaitsOnlyCommit() bool { return c.out.Unsent() > 0 && c.finished() }
 
 // finished reports whether an ordinary client has no command left to run, and has been reading its replies.
 func (c *conn) finished() bool {

@@ -137,7 +137,7 @@ func (l *clients) hangUp(c *conn) {
 		c.socket.Unwatch() // it would be ready for ever
 		c.drain()
 	}
-	c.takeBack(c.sent)
+	c.out.Discard()
 	l.resumeLater(c)
 }
 
@@ -165,16 +165,13 @@ func (l *clients) checkQueryBuffer(c *conn) {
 // recount notes what c's buffers take now. Invalidations count only when the client could have taken them. Otherwise those of
 // evicted keys would evict more keys, and so on until none is left.
 func (l *clients) recount(c *conn) {
-	n := c.memory()
-	if c.notices > 0 {
-		n -= cap(c.out.Buf) - len(c.out.Buf) + c.notices
-	}
+	n := c.memory() - c.out.Exempted()
 	awaited := c.in.Awaited()
 	l.memory += int64(n - c.counted)
 	l.awaited += int64(awaited - c.awaited)
 	c.counted, c.awaited = n, awaited
 	if c.awaitsResponse() {
-		l.http.Resize(&c.charged, c, len(c.out.Buf)-c.sent) // outputRoom has left the room for it
+		l.http.Resize(&c.charged, c, c.out.Unsent()) // outputRoom has left the room for it
 	}
 }
 
@@ -253,9 +250,7 @@ func (l *clients) cron() {
 		}
 		if idle > 2000 {
 			c.in.Release()
-			if len(c.out.Buf) == 0 {
-				c.out.Buf = nil
-			}
+			c.out.Shrink(0)
 		}
 		l.limitOutput(c)
 	}

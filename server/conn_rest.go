@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"
@@ -155,30 +156,30 @@ func (c *conn) beginRequest(r *rest.Client) {
 
 // endRequest ends the client with a frame of package rest. Its remaining commands do not run.
 func (c *conn) endRequest(kind byte, line string) {
-	from := len(c.out.Buf)
-	c.out.Error(line) // which keeps it on one line
-	if from < len(c.out.Buf) {
-		c.out.Buf[from] = kind
+	from := c.out.Mark()
+	c.out.Writer().Error(line) // which keeps it on one line
+	if reply := c.out.Reply(from); len(reply) > 0 {
+		reply[0] = kind
 	}
 	c.flags |= closeAfter
 	c.s.clients.wrote(c)
 }
 
-// markServerError gives a request the status 503 if the reply at offset from says that the server is unavailable. The caller knows that
+// markServerError gives a request the status 503 if the reply at from says that the server is unavailable. The caller knows that
 // no script has worded that reply.
-func (c *conn) markServerError(from int) {
-	if c.request == nil || c.request.Queued != rest.Single || from >= len(c.out.Buf) {
+func (c *conn) markServerError(from output.Mark) {
+	if c.request == nil || c.request.Queued != rest.Single {
 		return
 	}
-	if reply := c.out.Buf[from:]; reply[0] == '-' && rest.Unavailable(string(reply[1:])) {
+	if reply := c.out.Reply(from); len(reply) > 0 && reply[0] == '-' && rest.Unavailable(string(reply[1:])) {
 		reply[0] = rest.ServerError
 	}
 }
 
-// unmarkError turns what reject has written at offset from into an ordinary error reply, which has the status 400.
-func (c *conn) unmarkError(from int) {
-	if c.request != nil && from < len(c.out.Buf) {
-		c.out.Buf[from] = '-'
+// unmarkError turns what reject has written at from into an ordinary error reply, which has the status 400.
+func (c *conn) unmarkError(from output.Mark) {
+	if reply := c.out.Reply(from); c.request != nil && len(reply) > 0 {
+		reply[0] = '-'
 	}
 }
 
@@ -239,7 +240,7 @@ type localRequest struct {
 }
 
 func (r *localRequest) Close(bool) {
-	if r.conn.out.Refused {
+	if r.conn.out.Overflowed() {
 		r.out.Overflow()
 	}
 	close(r.done)

@@ -394,7 +394,7 @@ func TestRESTOnAFollower(t *testing.T) {
 	leader := cluster.running(0)
 	leader.await(t, "the proposal", func() bool {
 		return slices.ContainsFunc(leader.gate.held, func(c *conn) bool {
-			return c.last != nil && c.last.Name == "incr" && c.saw <= leader.commits.newest
+			return c.last != nil && c.last.Name == "incr" && c.out.Saw() <= leader.commits.newest
 		})
 	})
 	cluster.elect(1)

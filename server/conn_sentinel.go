@@ -123,11 +123,11 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 	}
 	if err == nil {
 		c.last = spec
-		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, args, &c.out, command.FromClient
+		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, args, c.out.Writer(), command.FromClient
 		err = t.permit(x, c)
 	}
 	if err != nil {
-		c.out.Error(err.Error())
+		c.out.Writer().Error(err.Error())
 		return
 	}
 	all := x.Env.Table

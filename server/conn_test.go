@@ -13,8 +13,8 @@ func TestConnHasNoSessionState(t *testing.T) {
 	known := strings.Fields(`
 		Session transport socket s id index
 		unix remote laddr shared forwarded origin actsFor proxied request login replica merging
-		in out sent received inputDone inputPaused late notices queued softSince counted awaited charged names
-		holds saw silent settings settled confirmed
+		in out received inputDone inputPaused queued softSince counted awaited charged names
+		settings confirmed
 		flags wait paused kept told refreshed gaveUp parkedAt flowWait delays slot
 		created active last userTime live`)
 	typ := reflect.TypeFor[conn]()

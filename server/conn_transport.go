@@ -112,7 +112,7 @@ func (s *Server) secured(c *conn, err error) {
 		s.clients.close(c)
 	case s.acl.isProtectedFrom(c):
 		s.stats.RejectedConnections++
-		c.out.Error(protectedModeText)
+		c.out.Writer().Error(protectedModeText)
 		c.flags |= closeAfter
 		s.clients.wrote(c)
 	default:

@@ -3,8 +3,8 @@ package server
 import (
 	"strings"
 
-	"github.com/evald/evald/internal/base/bigcopy"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -24,28 +24,11 @@ func (l *clients) flush(c *conn) {
 	if !l.transmit(c) {
 		return
 	}
-	switch left := len(c.out.Buf) - c.sent; {
-	case left == 0:
-		if cap(c.out.Buf) > keepOutput {
-			c.out.Release()
-		}
-		c.out.Buf, c.sent, c.settled = c.out.Buf[:0], 0, 0
-		if c.flags&closeAfter != 0 && !c.transport.Blocked() {
-			l.closeWhenSent(c)
-		}
-	case c.sent > left && c.sent > keepOutput:
-		bigcopy.Copy(c.out.Buf, c.out.Buf[c.sent:])
-		for i := range c.holds {
-			c.holds[i].from -= c.sent
-		}
-		c.out.Buf, c.sent, c.settled = c.out.Buf[:left], 0, max(0, c.settled-c.sent)
+	c.out.Compact()
+	if c.flags&closeAfter != 0 && c.out.Unsent() == 0 && !c.transport.Blocked() {
+		l.closeWhenSent(c)
 	}
 	if c.flags&closed == 0 {
-		held := 0
-		if len(c.holds) > 0 {
-			held = len(c.out.Buf) - c.holds[0].from
-		}
-		c.notices = min(c.notices, held)
 		l.recount(c)
 		l.caughtUp(c)
 	}
@@ -72,15 +55,15 @@ func (l *clients) transmit(c *conn) bool {
 	if c.flags&isPreempted != 0 {
 		return true // its output is incomplete
 	}
-	end := c.free()
-	if (c.sent < end || c.transport.Blocked()) && c.flags&wantWrite == 0 {
-		n, err := c.transport.Send(c.out.Buf[c.sent:end])
+	ready := c.out.Sendable()
+	if (len(ready) > 0 || c.transport.Blocked()) && c.flags&wantWrite == 0 {
+		n, err := c.transport.Send(ready)
 		if err != nil {
 			l.hangUp(c)
 			return false
 		}
-		c.sent += n
-		if c.sent < end || c.transport.Blocked() {
+		c.out.Sent(n)
+		if n < len(ready) || c.transport.Blocked() {
 			c.flags |= wantWrite
 			c.watch()
 		}
@@ -96,24 +79,18 @@ func (l *clients) sendMany(list []*conn) {
 	}
 	batch := l.sending[:0]
 	for _, c := range list {
-		if c.flags&(closed|wantWrite) == 0 && c.socket != nil && !c.executing() && c.sent < c.free() &&
-			l.sockets.Queue(c.socket, c.out.Buf[c.sent:c.free()]) {
+		if c.flags&(closed|wantWrite) != 0 || c.socket == nil || c.executing() {
+			continue
+		}
+		if ready := c.out.Sendable(); len(ready) > 0 && l.sockets.Queue(c.socket, ready) {
 			batch = append(batch, c)
 		}
 	}
 	for i, n := range l.sockets.SendQueued() {
-		batch[i].sent += n
+		batch[i].out.Sent(n)
 	}
 	clear(batch)
 	l.sending = batch
-}
-
-// free returns where the output ends that no commit holds back.
-func (c *conn) free() int {
-	if len(c.holds) > 0 {
-		return c.holds[0].from
-	}
-	return len(c.out.Buf)
 }
 
 // awaitsRoom reports whether c has output for which the socket had no room. Nothing is sent to a client that has gone, and the
@@ -137,14 +114,14 @@ func (l *clients) writable(c *conn) {
 
 // limitOutput closes a client whose output has passed client-output-buffer-limit.
 func (l *clients) limitOutput(c *conn) {
-	if len(c.out.Buf) < keepOutput && !c.out.Refused && c.softSince == 0 || c.flags&closed != 0 {
+	if c.out.Len() < keepOutput && !c.out.Overflowed() && c.softSince == 0 || c.flags&closed != 0 {
 		return
 	}
 	if c.isReplica() { // replication has its own limits
 		return
 	}
 	limit, n := l.config.OutputLimits[c.class()], c.unsent()
-	over := limit.Hard > 0 && n >= limit.Hard || c.out.Refused
+	over := limit.Hard > 0 && n >= limit.Hard || c.out.Overflowed()
 	if limit.Soft > 0 && n >= limit.Soft {
 		if c.softSince == 0 {
 			c.softSince = l.clock.Uptime
@@ -160,15 +137,15 @@ func (l *clients) limitOutput(c *conn) {
 	}
 }
 
-// outputRoom returns how long c's output may get while the next command runs. If c's class has no hard
+// outputRoom returns how long c's unsent output may get while the next command runs. If c's class has no hard
 // limit, the command may add DefaultLimit bytes: no reply may be endless.
 func (l *clients) outputRoom(c *conn) int {
-	room := len(c.out.Buf) + resp.DefaultLimit
+	room := c.out.Unsent() + resp.DefaultLimit
 	if hard := l.config.OutputLimits[c.class()].Hard; hard > 0 {
-		room = c.sent + hard
+		room = hard
 	}
 	if c.awaitsResponse() {
-		room = min(room, c.sent+l.http.Room(c.charged, c))
+		room = min(room, l.http.Room(c.charged, c))
 	}
 	return room
 }
@@ -185,7 +162,7 @@ func (c *conn) class() int {
 }
 
 // unsent is the output that the client has not taken, held replies included.
-func (c *conn) unsent() int { return len(c.out.Buf) - c.sent + c.transport.Unsent() }
+func (c *conn) unsent() int { return c.out.Unsent() + c.transport.Unsent() }
 
 // flushAll sends all new output, and closes the sockets of dropped connections.
 func (l *clients) flushAll() {
@@ -201,14 +178,14 @@ func (l *clients) flushAll() {
 				l.drainNearLimit(c)
 			}
 			l.limitOutput(c)
-			held = held || len(c.holds) > 0
+			held = held || c.out.Held()
 		}
 	}
 	l.dirty = l.dirty[:0]
 	if !held {
 		l.evict()
 	}
-	if c := l.running.client; c != nil && len(c.out.Buf) > c.sent {
+	if c := l.running.client; c != nil && c.out.Unsent() > 0 {
 		l.wrote(c) // the client of a busy script, whose unit is not over
 	}
 	for i, c := range l.closing {
@@ -216,7 +193,7 @@ func (l *clients) flushAll() {
 		c.transport.Close(false)
 		if !c.executing() { // else its command still uses them
 			c.in.End()
-			c.out.Release()
+			c.out.Free()
 		}
 	}
 	l.closing = l.closing[:0]
@@ -224,7 +201,7 @@ func (l *clients) flushAll() {
 }
 
 // keepOutput is the largest output buffer that a connection keeps when it is empty.
-const keepOutput = 16 << 10
+const keepOutput = output.Small
 
 // outputAhead is how much output a client may leave unread before its next command waits. The loop still receives from it,
 // because many clients send everything before they read, and the command runs anyway once input exceeds output. So a
@@ -233,7 +210,7 @@ const outputAhead = 128 << 10
 
 // lags reports whether c has so much output left that its next command must wait.
 func (c *conn) lags() bool {
-	n := len(c.out.Buf) - c.sent + c.socket.InFlight()
+	n := c.out.Unsent() + c.socket.InFlight()
 	return n > outputAhead && n > c.in.Pending() && !c.isReplica()
 }
 

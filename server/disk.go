@@ -102,9 +102,9 @@ func (d *diskRoom) refuseUnit(c *conn, spec *command.Spec, db *engine.DB, text s
 	d.ks.RollbackTo(d.ks.UnitStart())
 	d.pushes.drop(0)
 	c.DB = db
-	c.takeBack(max(d.running.replyAt, c.sent))
+	c.out.TakeBack(d.running.replyAt)
 	spec.Usage().Failed++
-	from := len(c.out.Buf)
+	from := c.out.Mark()
 	d.reject(c, spec, text)
 	c.unmarkError(from) // a trigger may have worded it
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/route"
 )
@@ -20,13 +21,13 @@ import (
 // running is the command that is being executed, and the unit of work that it belongs to.
 type running struct {
 	client      *conn
-	parsing     bool   // a connection's input is being cut into commands
-	replyAt     int    // where the unit's reply begins in its client's output
-	follows     bool   // the unit applies a leader's entries
-	late        bool   // a command of the unit took clockGrain or longer: the turn's time is old
-	asOther     bool   // a function of the unit has run as an owner that is not the client's user
-	invalidated int    // touches of the unit that tracking clients have been told of
-	units       uint64 // finished
+	parsing     bool        // a connection's input is being cut into commands
+	replyAt     output.Mark // where the unit's reply begins in its client's output
+	follows     bool        // the unit applies a leader's entries
+	late        bool        // a command of the unit took clockGrain or longer: the turn's time is old
+	asOther     bool        // a function of the unit has run as an owner that is not the client's user
+	invalidated int         // touches of the unit that tracking clients have been told of
+	units       uint64      // finished
 	exec        execution
 	yielding    yielding
 	told        told
@@ -55,7 +56,7 @@ func (s *Server) process(c *conn) {
 		s.running.parsing = false
 		if err != nil {
 			s.stats.ProtocolErrors++
-			c.out.Error(err.Error())
+			c.out.Writer().Error(err.Error())
 			s.clients.wrote(c)
 			c.flags |= closeAfter
 			break
@@ -87,8 +88,8 @@ func (s *Server) process(c *conn) {
 
 // execute runs one command of a client. args lie in the client's buffer.
 func (s *Server) execute(c *conn, args [][]byte) {
-	from := len(c.out.Buf)
-	c.out.Limit = s.clients.outputRoom(c)
+	from := c.out.Mark()
+	c.out.Limit(s.clients.outputRoom(c))
 	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
@@ -100,10 +101,11 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	if c.Replies != 0 && c.flags&isPaused == 0 {
 		dropReply(c, from)
 	}
-	if c.late != nil {
-		s.gate.addLate(c)
+	if c.out.HasLate() {
+		c.out.AppendLate(s.gate.durable)
+		s.gate.track(c)
 	}
-	if len(c.out.Buf) > from {
+	if c.out.Grew(from) {
 		s.clients.wrote(c)
 		s.clients.limitOutput(c)
 	} else if c.flags&closeAfter != 0 {
@@ -113,7 +115,7 @@ func (s *Server) execute(c *conn, args [][]byte) {
 
 // dispatch takes a command through its stages. A stage that returns true has dealt with the command. The reply begins at
 // offset from of the client's output.
-func (s *Server) dispatch(c *conn, args [][]byte, from int) {
+func (s *Server) dispatch(c *conn, args [][]byte, from output.Mark) {
 	x := &s.ctx
 	x.Spec, x.Args = nil, args
 	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
@@ -136,7 +138,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
 		c.Tx.Queue(x.Spec, cloneArgs(args))
-		c.out.Status("QUEUED")
+		c.out.Writer().Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
 	case c.merging.proto != 0:
 		s.runPart(c, x, from)
@@ -162,7 +164,7 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 		return true
 	}
 	c.last = spec
-	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.DB, c, spec, &c.out, command.FromClient
+	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.DB, c, spec, c.out.Writer(), command.FromClient
 	if c.Tx.Open {
 		x.Mode = command.Queueing
 	}
@@ -212,7 +214,7 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 }
 
 // runUnit runs the command as an execution unit: its writes commit together, or are rolled back together.
-func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
+func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 	s.monitors.script(c, x.Spec, x.Args)
 	if s.busy.depth > 0 {
 		command.Call(x) // inside the open unit of the script: such commands touch no key
@@ -222,7 +224,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 		s.commit() // a debug session may last long, and earlier replies must not wait for it
 	}
 	s.ks.NoTouch = c.NoTouch
-	s.running.replyAt, s.running.asOther = len(c.out.Buf), false
+	s.running.replyAt, s.running.asOther = c.out.Mark(), false
 	s.ks.Begin(true)
 	if s.ks.Watched {
 		s.ks.TrackReads() // its triggers may take long enough to be preempted
@@ -239,8 +241,8 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 
 // call runs the handler. command.Check has refused arguments that exceed max-unit-bytes, but commands such
 // as COPY and RESTORE can write more than their arguments. call measures these afterwards and undoes them
-// if they wrote too much. The reply begins at offset from.
-func (s *Server) call(c *conn, x *command.Ctx, from int) {
+// if they wrote too much. The reply begins at from.
+func (s *Server) call(c *conn, x *command.Ctx, from output.Mark) {
 	if s.env.MaxUnit == 0 || x.Spec.Flags&(command.Grows|command.Derives) != command.Grows|command.Derives {
 		command.Call(x)
 		return
@@ -253,14 +255,14 @@ func (s *Server) call(c *conn, x *command.Ctx, from int) {
 	}
 	s.ks.RollbackTo(save)
 	s.pushes.drop(mark)
-	c.out.Buf = c.out.Buf[:from]
+	c.out.TakeBack(from)
 	s.reject(c, spec, command.ErrUnitTooLarge.Error())
 }
 
 // reject replies an error to a command that has not run. Inside MULTI, EXEC will abort the transaction.
 func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 	if c.request == nil && c.protectNext(spec, text) {
-		c.out.Status("OK")
+		c.out.Writer().Status("OK")
 		return
 	}
 	s.stats.CountError(text)
@@ -280,8 +282,8 @@ func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 	if spec != nil {
 		c.forgetCaching(spec)
 	}
-	from := len(c.out.Buf)
-	c.out.Error(text)
+	from := c.out.Mark()
+	c.out.Writer().Error(text)
 	c.markServerError(from)
 	// A reply that is held while a script is busy would wait for the end of the script. This error says how
 	// to stop it, so it goes out at once.
@@ -321,7 +323,7 @@ func (c *conn) Refuses(x *command.Ctx) error {
 	if spec == s.specs.ping && s.disk.err != nil {
 		return s.disk.err // health checks send PING
 	}
-	if c.Subs != nil && !c.out.RESP3 && c.Subs.Count() > 0 && spec.Flags&command.Subscribed == 0 {
+	if c.Subs != nil && !c.out.Writer().RESP3 && c.Subs.Count() > 0 && spec.Flags&command.Subscribed == 0 {
 		return command.Error("ERR Can't execute '" + spec.FullName() +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	}
@@ -337,9 +339,9 @@ func (c *conn) Refuses(x *command.Ctx) error {
 // endUnit ends the running unit and tells other clients what it has changed. It dooms transactions that
 // watch a changed key, sends events and messages, and wakes clients that wait for a key.
 //
-// The reply to c begins at offset from. It is held until the data that it shows is durable. c is nil for a
+// The reply to c begins at from. It is held until the data that it shows is durable. c is nil for a
 // unit of the loop itself, such as expiry.
-func (s *Server) endUnit(c *conn, from int) {
+func (s *Server) endUnit(c *conn, from output.Mark) {
 	if s.ks.HasEvents() {
 		s.ks.EachEvent(s.hub.publishEvent)
 	}
@@ -361,8 +363,8 @@ func (s *Server) endUnit(c *conn, from int) {
 	if o.Touched {
 		seq = s.ks.Turn()
 	}
-	if c != nil && max(seq, c.silent) > s.gate.durable {
-		s.gate.hold(c, from, max(seq, c.silent))
+	if c != nil && max(seq, c.out.Muted()) > s.gate.durable {
+		s.gate.hold(c, from, max(seq, c.out.Muted()))
 		if c.wait != nil {
 			c.wait.saw = seq
 		}
@@ -423,7 +425,7 @@ func (s *Server) continueClient(c *conn) {
 	}
 	s.process(c)
 	if c.flags&(hungUp|closed) == hungUp {
-		c.takeBack(c.sent)
+		c.out.Discard()
 		if c.flags&(isResumed|isLagging) == 0 && !c.awaitsThaw() {
 			s.clients.close(c)
 		}

@@ -540,8 +540,8 @@ func (c *fakeCluster) proposes(w *wire, send func()) (turn uint64) {
 			s := c.running(i)
 			s.Do(func() {
 				for _, client := range s.clients.all {
-					if client.Addr == w.conn.LocalAddr().String() && client.saw > s.gate.durable && client.saw <= s.commits.newest {
-						turn = client.saw
+					if client.Addr == w.conn.LocalAddr().String() && client.out.Saw() > s.gate.durable && client.out.Saw() <= s.commits.newest {
+						turn = client.out.Saw()
 					}
 				}
 			})

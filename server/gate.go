@@ -1,27 +1,26 @@
 package server
 
-import "github.com/evald/evald/internal/base/clock"
+import (
+	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/server/internal/output"
+)
 
 // The reply gate: no client learns of a state that a crash or a change of leader could undo.
 //
 // A command changes memory at once, and the next command sees that change. The change becomes durable later, with the whole commit batch of
 // its event-loop iteration (a turn). The loop does not wait for that. Instead, the output that depends on a turn stays in the client's
-// buffer until the turn is durable. Turns become durable in order, so one number, gate.durable, says what may be sent:
-//
-//	conn.out.Buf   | sent | may be sent | waits for turn 7 | waits for turn 9 |
-//	                      ^             ^                  ^
-//	                  conn.sent     holds[0]           holds[1]
+// buffer (server/internal/output) until the turn is durable. Turns become durable in order, so one number, gate.durable, says what may be
+// sent.
 //
 // These invariants hold between two commands:
 //
 //  1. A reply is held for the turn in which its unit wrote, or else for the newest turn whose writes it has read. The engine knows which
 //     that is (engine/gate.go). What the unit sends to other clients is held for the same turn.
-//  2. The offsets and the turns of conn.holds both increase. So a reply never overtakes an earlier one, and a release only moves the
-//     boundary forward. A transport gets only the bytes before the first hold.
-//  3. conn.saw is the newest turn on which the client depends, even without output: its reply may be turned off, or its command may block.
+//  2. A reply never overtakes an earlier one, and a transport gets only the bytes before the first hold.
+//  3. Buffer.Saw is the newest turn on which the client depends, even without output: its reply may be off, or its command may block.
 //     A leader that steps down closes exactly the clients for which that turn is not durable (cluster_follower.go).
 //  4. In a cluster, a reply may also be stale because another node has become the leader. So output leaves only at the end of its turn,
-//     after confirmReads has checked the lease or has held it for a commit. It does that once for each byte: conn.settled marks how far.
+//     after confirmReads has checked the lease or has held it for a commit. It does that once for each byte.
 //
 // tests/mutations/mutations.txt has a bug for each of them, with the test that notices it.
 
@@ -38,27 +37,22 @@ type gate struct {
 	lastRead int64 // uptime of the newest turn in which a client got a reply that waits for nothing
 }
 
-// hold is a place in a connection's output. What follows it waits until turn seq is durable.
-type hold struct {
-	from int
-	seq  uint64
-}
-
-// hold holds back what c has written from offset from on, until turn seq is durable. c depends on that turn even without such
+// hold holds back what c has written after from, until turn seq is durable. c depends on that turn even without such
 // output, as when its command blocks.
-func (g *gate) hold(c *conn, from int, seq uint64) {
+func (g *gate) hold(c *conn, from output.Mark, seq uint64) {
 	if !g.enabled || seq <= g.durable {
 		return
 	}
-	c.saw = max(c.saw, seq)
-	if from == len(c.out.Buf) || c.flags&closed != 0 {
-		return
+	if c.flags&closed != 0 {
+		from = c.out.Mark()
 	}
-	if n := len(c.holds); n > 0 && c.holds[n-1].seq >= seq {
-		return
-	}
-	c.holds = append(c.holds, hold{from, seq})
-	if c.flags&holding == 0 {
+	c.out.Hold(from, seq)
+	g.track(c)
+}
+
+// track puts c on the list of connections with held replies, if it has any.
+func (g *gate) track(c *conn) {
+	if c.flags&(holding|closed) == 0 && c.out.Held() {
 		c.flags |= holding
 		g.held = append(g.held, c)
 	}
@@ -86,7 +80,7 @@ func (s *Server) acknowledge() {
 			s.clients.wrote(c)
 			s.delays.Replied(&c.delays)
 		}
-		if len(c.holds) > 0 && c.flags&closed == 0 {
+		if c.out.Held() && c.flags&closed == 0 {
 			kept = append(kept, c)
 		} else {
 			c.flags &^= holding
@@ -102,13 +96,7 @@ func (c *conn) acknowledge(durable uint64) bool {
 	if c.settings != 0 {
 		c.awaitOrigin(durable)
 	}
-	n := 0
-	for n < len(c.holds) && c.holds[n].seq <= durable {
-		n++
-	}
-	c.holds = c.holds[:copy(c.holds, c.holds[n:])]
-	c.settled = max(c.settled, c.free())
-	return n > 0
+	return c.out.Release(durable)
 }
 
 // A reader is a client that gets replies which wait for no commit. The loop does not wait for a quick fsync until it has seen none for
@@ -122,7 +110,7 @@ const (
 // committed. Replies that were held for an earlier commit do not count.
 func (g *gate) noteReaders() {
 	for _, c := range g.clients.dirty[g.acked:] {
-		if c.sent < len(c.out.Buf) && len(c.holds) == 0 {
+		if c.out.Unsent() > 0 && !c.out.Held() {
 			g.lastRead = g.clock.Uptime
 			return
 		}

@@ -58,13 +58,14 @@ func (p gateProbe) call(c *conn, args ...[]byte) (text string, turn uint64) {
 
 // take removes the output of c. It returns the first reply, and the turn that this waits for, or 0.
 func (p gateProbe) take(c *conn) (text string, turn uint64) {
-	if len(c.holds) > 0 && c.holds[0].from == 0 {
-		turn = c.holds[0].seq
+	for c.out.Held() && len(c.out.Sendable()) == 0 {
+		turn = max(turn, c.s.gate.durable) + 1
+		c.out.Release(turn)
 	}
-	if v, err := reply.Read(bufio.NewReaderSize(bytes.NewReader(c.out.Buf), 256)); err == nil {
+	if v, err := reply.Read(bufio.NewReaderSize(bytes.NewReader(c.out.Writer().Buf), 256)); err == nil {
 		text = oneLine(v)
 	}
-	c.out.Buf, c.holds, c.settled = c.out.Buf[:0], nil, 0
+	c.out.Discard()
 	return text, turn
 }
 
@@ -315,7 +316,7 @@ func TestGateHoldsMessageDuringAScript(t *testing.T) {
 		t.Fatalf("the script's reply = %s, want 1", got)
 	}
 	s.Do(func() {
-		held := slices.DeleteFunc(slices.Clone(s.clients.all), func(c *conn) bool { return len(c.holds) == 0 })
+		held := slices.DeleteFunc(slices.Clone(s.clients.all), func(c *conn) bool { return !c.out.Held() })
 		if got := len(held); got != 2 {
 			t.Errorf("%d clients have held output, want the writer and the subscriber", got)
 		}

@@ -32,7 +32,7 @@ func TestHotPathAllocs(t *testing.T) {
 			for c.flags&isResumed != 0 { // the machine was busy with something else
 				s.sched.resume()
 			}
-			c.out.Buf = c.out.Buf[:0]
+			c.out.Discard()
 			clear(s.clients.dirty)
 			s.clients.dirty, c.flags = s.clients.dirty[:0], c.flags&^dirtyOut
 			s.commit()
@@ -85,7 +85,7 @@ func BenchmarkCommand(b *testing.B) {
 			for b.Loop() {
 				c.in.Feed(buf)
 				s.process(c)
-				c.out.Buf = c.out.Buf[:0]
+				c.out.Discard()
 				s.commit()
 			}
 		})

@@ -20,7 +20,7 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 	}
 	// The commands of a script count as part of the script, and those of a transaction by themselves.
 	if r := &s.running; s.hot.Running() && r.client != nil && x.Mode&command.InScript == 0 && x.Spec != s.specs.exec {
-		s.hot.Record(x, nanos, r.units, r.replyAt, len(r.client.out.Buf))
+		s.hot.Record(x, nanos, r.units, r.client.out.Since(r.replyAt))
 	}
 	if s.monitors.all != nil {
 		s.monitors.call(x)

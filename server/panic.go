@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // A bug in a command must not stop the server. Its panic is caught where the command's unit began. The unit
@@ -23,9 +24,9 @@ type crash string
 // contain is deferred around each command of a client, and around each unit of the loop itself. It catches
 // a panic, undoes the open unit and replies an error.
 //
-// The command runs in x, and its reply begins at offset from. db is the database of client c before the
+// The command runs in x, and its reply begins at from. db is the database of client c before the
 // command, and units is the number of units that had finished. c and x are nil for a unit of the loop itself.
-func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units uint64) {
+func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64) {
 	p := recover()
 	if p == nil {
 		return
@@ -70,13 +71,13 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units
 
 // ownUnit runs f as a unit of the loop itself. If f panics, the unit is undone and ownUnit returns false.
 func (s *Server) ownUnit(f func()) (ok bool) {
-	defer s.contain(nil, nil, nil, 0, s.running.units)
+	defer s.contain(nil, nil, nil, output.Mark{}, s.running.units)
 	s.ks.Begin(true)
 	f()
 	if s.ks.Watched {
 		_ = s.triggers.Fire(0, trigger.RemovalsOnly)
 	}
-	s.endUnit(nil, 0)
+	s.endUnit(nil, output.Mark{})
 	return true
 }
 
@@ -91,7 +92,7 @@ func (s *Server) containParser(c *conn) {
 	s.ctx.Spec, s.ctx.Args = nil, nil
 	number := s.defects.note(s, &s.ctx, p)
 	s.stats.CountError("ERR")
-	c.out.Error(fmt.Sprintf(textInternal, number))
+	c.out.Writer().Error(fmt.Sprintf(textInternal, number))
 	s.clients.wrote(c)
 	c.flags |= closeAfter
 }
@@ -100,16 +101,16 @@ func (s *Server) containParser(c *conn) {
 const textInternal = "ERR internal error %d"
 
 // failInternally replies an error to the client whose command has panicked, and ends what the command had begun.
-func (s *Server) failInternally(c *conn, x *command.Ctx, from, number int, saw uint64) {
+func (s *Server) failInternally(c *conn, x *command.Ctx, from output.Mark, number int, saw uint64) {
 	spec := x.Spec
 	if x == &s.ctx && spec != nil {
 		spec = c.last // the client's command, and not one of its transaction
 	}
-	c.takeBack(max(from, c.sent))
+	c.out.TakeBack(from)
 	if c.wait != nil {
 		s.waits.unblock(c)
 	}
-	from = len(c.out.Buf)
+	from = c.out.Mark()
 	s.reject(c, spec, fmt.Sprintf(textInternal, number))
 	s.gate.hold(c, from, saw)
 	s.clients.wrote(c)

@@ -51,8 +51,8 @@ func (p *pausing) send(c *conn, line string) {
 
 // replies takes what c has got so far.
 func (p *pausing) replies(c *conn) string {
-	out := string(c.out.Buf)
-	c.out.Buf = c.out.Buf[:0]
+	out := string(c.out.Writer().Buf)
+	c.out.Discard()
 	return out
 }
 

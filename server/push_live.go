@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 )
 
 const (
@@ -181,8 +182,8 @@ func (lc *liveConn) Send(ch live.Channel, message []byte, turn uint64) {
 	if ch.Sharded {
 		kind = "smessage"
 	}
-	w, from := &c.out, len(c.out.Buf)
-	w.Limit = c.s.clients.outputRoom(c)
+	w, from := c.out.Writer(), c.out.Mark()
+	c.out.Limit(c.s.clients.outputRoom(c))
 	w.Push(3)
 	w.BulkString(kind)
 	w.BulkString(ch.Name)
@@ -221,29 +222,29 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	}
 	c, x := r.client, &s.ctx
 	c.setUser(user, true)
-	c.out.Limit = s.config.Live.Reply
+	c.out.Limit(s.config.Live.Reply)
 	defer r.emptyOutput()
 	spec, err := s.table.Resolve(q.Args)
 	if err != nil { // FCALL_RO is renamed
 		return live.Result{Err: err}
 	}
 	c.DB, c.last, c.slot = s.ks.DB(q.DB), spec, noSlot
-	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, q.Args, &c.out, command.FromClient
+	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, q.Args, c.out.Writer(), command.FromClient
 	if err := command.Check(x); err != nil {
 		return live.Result{Err: err, Retry: err == errPark || err == command.ErrLoading}
 	}
 	away, panics := s.env.Away, s.defects.panics
 	ok := r.call(x, reads)
-	result := live.Result{Reply: c.out.Buf, Away: s.env.Away - away}
+	result := live.Result{Reply: c.out.Reply(output.Mark{}), Away: s.env.Away - away}
 	switch m, limits := &s.member, (*live.Limits)(&s.config.Live); {
 	case !ok && s.defects.panics != panics:
 		result.Err = command.Error("ERR internal error: see the server's log")
 	case !ok, s.ending.stopped, m.store != nil && m.leads && !(m.view.Elected && m.view.Term == m.term): // a conflict, or it was stopped
 		result.Retry = true
-	case c.out.Refused:
+	case c.out.Overflowed():
 		result.Err = limits.ReplyTooLarge()
-	case c.out.Buf[0] == '-' && (s.config.ScriptMaxRuntime == 0 || limits.Runtime < s.config.ScriptMaxRuntime):
-		if rest, ok := strings.CutPrefix(string(c.out.Buf), "-ERR Script exceeded script-max-runtime"); ok {
+	case result.Reply[0] == '-' && (s.config.ScriptMaxRuntime == 0 || limits.Runtime < s.config.ScriptMaxRuntime):
+		if rest, ok := strings.CutPrefix(string(result.Reply), "-ERR Script exceeded script-max-runtime"); ok {
 			result.Reply = fmt.Appendf(nil, "-ERR Script exceeded live-max-runtime%s", rest)
 		}
 	}
@@ -252,10 +253,9 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 
 // emptyOutput leaves nothing for the loop to send: a preemption may have listed the client among those with output.
 func (r *liveRunner) emptyOutput() {
-	out := &r.client.out
-	if out.Buf, out.Refused = out.Buf[:0], false; cap(out.Buf) > 1<<20 {
-		out.Buf = nil
-	}
+	r.client.out.Discard()
+	r.client.out.Shrink(1 << 20)
+	r.client.out.Writer().Refused = false
 }
 
 // call runs x as a unit of the loop. It returns false if that was rolled back.
@@ -267,7 +267,7 @@ func (r *liveRunner) call(x *command.Ctx, reads *engine.Reads) bool {
 		r.spec.Do = func(x *command.Ctx) error { return s.scripts.CallWithin(x, int64(s.config.Live.Runtime)) }
 	}
 	outer := s.running.client
-	s.running.client, s.running.replyAt = r.client, 0
+	s.running.client, s.running.replyAt = r.client, output.Mark{}
 	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
 	defer func() { s.running.client = outer }()
 	s.monitors.script(r.client, x.Spec, x.Args)

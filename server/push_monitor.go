@@ -103,7 +103,7 @@ func (m *monitors) feed(db *engine.DB, from string, spec *command.Spec, args [][
 	}
 	line = append(line, '\r', '\n')
 	for _, c := range m.all {
-		c.out.Buf = append(c.out.Buf, line...)
+		c.out.Append(line)
 		m.clients.wrote(c)
 	}
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"slices"
 	"unsafe"
 
 	"github.com/evald/evald/engine"
@@ -132,13 +131,12 @@ func (o *outbox) immediately(f func()) {
 
 // write writes a message to its client's output. The client's first message makes room for all of them.
 func (o *outbox) write(p *push, seq uint64) {
-	w := &p.c.out
+	w, from := p.c.out.Writer(), p.c.out.Mark()
 	if p.c.queued > pushChunk {
-		w.Buf = slices.Grow(w.Buf, p.c.queued)
+		p.c.out.Grow(p.c.queued)
 	}
 	p.c.queued = 0
-	w.Limit = o.clients.outputRoom(p.c)
-	from := len(w.Buf)
+	p.c.out.Limit(o.clients.outputRoom(p.c))
 	switch p.kind {
 	case "pmessage":
 		w.Push(4)
@@ -192,17 +190,17 @@ func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
 	to := c
 	if t := c.Tracking; t != nil && t.Redirect != 0 {
 		if to = o.clients.byID[t.Redirect]; to == nil {
-			if !t.Broken && c.out.RESP3 {
-				c.out.Push(2)
-				c.out.BulkString("tracking-redir-broken")
-				c.out.Int(int64(t.Redirect))
+			if !t.Broken && c.out.Writer().RESP3 {
+				c.out.Writer().Push(2)
+				c.out.Writer().BulkString("tracking-redir-broken")
+				c.out.Writer().Int(int64(t.Redirect))
 			}
 			t.Broken = true
 			return
 		}
 	}
-	w, from := &to.out, len(to.out.Buf)
-	w.Limit = o.clients.outputRoom(to)
+	w, from := to.out.Writer(), to.out.Mark()
+	to.out.Limit(o.clients.outputRoom(to))
 	switch {
 	case w.RESP3:
 		w.Push(2)
@@ -222,7 +220,7 @@ func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
 	for _, k := range keys {
 		w.Bulk(k)
 	}
-	to.notices += len(w.Buf) - from
+	to.out.Exempt(from)
 	o.gate.hold(to, from, seq)
 	o.clients.wrote(to)
 }

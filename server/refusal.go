@@ -57,7 +57,7 @@ func (c *conn) protectNext(spec *command.Spec, text string) (applied bool) {
 
 // refusePostponed refuses the command that c keeps, and lets its next commands run.
 func (c *conn) refusePostponed(text string) {
-	s, from := c.s, len(c.out.Buf)
+	s, from := c.s, c.out.Mark()
 	spec, _ := s.table.Resolve(c.paused)
 	c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
 	if spec != nil {

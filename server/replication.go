@@ -8,9 +8,9 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/transport"
-	"github.com/evald/evald/server/resp"
 )
 
 // replicationHost adds to the methods that shards use too.
@@ -107,13 +107,13 @@ func (h *replicationHost) BeginReplay(primary string, db int) replication.Conn {
 		h.primary.setUser(h.acl.newDefaultUser(), true) // with all permissions, which SORT BY needs
 	}
 	h.primary.DB, h.primary.Addr = h.ks.DB(db), primary
-	h.running.client, h.running.replyAt = h.primary, 0
+	h.running.client, h.running.replyAt = h.primary, output.Mark{}
 	return (*replicaConn)(h.primary)
 }
 
 func (h *replicationHost) EndReplay() {
 	h.running.client = nil
-	h.primary.out.Release()
+	h.primary.out.Free()
 }
 
 // isReplica reports whether the connection's output is a replication stream, in which no reply may appear.
@@ -128,7 +128,7 @@ func (c *replicaConn) DB() *engine.DB                 { return c.Session.DB }
 func (c *replicaConn) Replica() **replication.Replica { return &c.replica }
 func (c *replicaConn) Protect()                       { c.NoEvict = true }
 func (c *replicaConn) LastActive() int64              { return c.active }
-func (c *replicaConn) Output() *resp.Writer           { return &c.out }
+func (c *replicaConn) Output() *output.Buffer         { return &c.out }
 func (c *replicaConn) Wrote()                         { c.s.clients.wrote((*conn)(c)) }
 func (c *replicaConn) Unsent() int                    { return (*conn)(c).unsent() }
 func (c *replicaConn) Congested() bool                { return c.flags&wantWrite != 0 }

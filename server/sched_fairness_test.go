@@ -135,7 +135,7 @@ func TestRoomForAClientThatHasGone(t *testing.T) {
 			t.Error("the client's commands do not run any more")
 		}
 		c.flags &^= isResumed
-		if s.process(c); c.in.Pending() > 0 || len(c.out.Buf) > 0 {
+		if s.process(c); c.in.Pending() > 0 || c.out.Unsent() > 0 {
 			t.Error("there are replies that nobody can read")
 		}
 	})

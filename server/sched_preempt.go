@@ -7,6 +7,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -39,9 +40,9 @@ func (y yielded) waits() bool { return len(y.c.paused) > 0 && &y.c.paused[0] == 
 type level struct {
 	readBuf []byte
 	events  []poll.Event
-	client  *conn  // whose script is preempted; nil for a follower's applier
-	output  output // of that client
-	began   int64  // ns
+	client  *conn        // whose script is preempted; nil for a follower's applier
+	output  output.Saved // of that client
+	began   int64        // ns
 
 	// The outer turn's:
 	ctx     command.Ctx
@@ -53,51 +54,15 @@ type level struct {
 // maxNesting is how many turns can run inside each other.
 const maxNesting = 8
 
-// output is what a client is to be sent.
-type output struct {
-	buf     []byte
-	limit   int
-	refused bool
-	sent    int
-	holds   []hold
-	settled int
-}
-
-// swapOutput exchanges the client's output and o. While a command is preempted, messages for its client must not come into
-// the middle of its reply.
-func (c *conn) swapOutput(o *output) {
-	now := output{c.out.Buf, c.out.Limit, c.out.Refused, c.sent, c.holds, c.settled}
-	c.out.Buf, c.out.Limit, c.out.Refused, c.sent, c.holds, c.settled = o.buf, o.limit, o.refused, o.sent, o.holds, o.settled
-	*o = now
-}
-
 // restoreOutput gives the client its own output back, and keeps what has come meanwhile until the reply is complete.
-func (g *gate) restoreOutput(c *conn, o *output) {
-	c.swapOutput(o)
-	if len(o.buf) > 0 {
-		late := *o
-		c.late = &late
-	}
-	*o = output{}
-	if len(c.holds) > 0 {
+func (g *gate) restoreOutput(c *conn, o *output.Saved) {
+	c.out.Resume(o)
+	if c.out.Held() {
 		c.acknowledge(g.durable) // what has become durable meanwhile
 	}
-	if len(c.holds) > 0 && c.flags&(holding|closed) == 0 {
-		c.flags |= holding
-		g.held = append(g.held, c)
-	}
-	if len(c.out.Buf) > c.sent {
+	g.track(c)
+	if c.out.Unsent() > 0 {
 		g.clients.wrote(c) // earlier replies, which could not be sent
-	}
-}
-
-// addLate puts the messages that have come during the client's last command behind its reply.
-func (g *gate) addLate(c *conn) {
-	late, at := c.late, len(c.out.Buf)
-	c.late = nil
-	c.out.Buf = append(c.out.Buf, late.buf...)
-	for _, h := range late.holds {
-		g.hold(c, at+h.from, h.seq)
 	}
 }
 
@@ -175,10 +140,7 @@ func (s *Server) nestedTurn() {
 	l.client, l.ctx, l.running, l.pushes, l.buf = s.running.client, s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf
 	if c := l.client; c != nil {
 		c.flags |= isPreempted
-		if c.late != nil { // all messages together must keep the client's limit
-			l.output, c.late = *c.late, nil
-		}
-		c.swapOutput(&l.output)
+		c.out.Suspend(&l.output)
 	}
 	l.began = began
 	s.preempt.depth++
@@ -224,9 +186,9 @@ func (s *Server) stopIfDeposed() {
 //
 // If no script is preempted, the command is itself a long script. It has written a key that an earlier command of the same
 // commit batch also wrote. It cannot be preempted until that batch is committed, so it is retried after the commit.
-func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
+func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.Mark) {
 	if s.busy.depth > 0 { // the open unit belongs to a script
-		c.takeBack(max(from, c.sent))
+		c.out.TakeBack(from)
 		s.reject(c, x.Spec, s.busy.refusal.Error())
 		return
 	}
@@ -244,7 +206,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 		return
 	}
 	c.DB = db
-	c.takeBack(max(from, c.sent))
+	c.out.TakeBack(from)
 	if w := c.wait; w != nil { // a blocking command stays blocked
 		s.preempt.blocks = append(s.preempt.blocks, w)
 		return

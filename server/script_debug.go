@@ -1,8 +1,6 @@
 package server
 
 import (
-	"strconv"
-
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/transport"
@@ -29,7 +27,7 @@ var (
 
 // debugReady refuses SCRIPT DEBUG to a client that still has replies to get.
 func (s *Server) debugReady(client command.Client) error {
-	if c := client.(*conn); len(c.out.Buf) > c.sent {
+	if c := client.(*conn); c.out.Unsent() > 0 {
 		return errDebugPipeline
 	}
 	return nil
@@ -57,10 +55,10 @@ func (o *console) Send(lines []string) {
 	if c.flags&closed != 0 {
 		return
 	}
-	from := len(c.out.Buf)
-	c.out.Buf = append(strconv.AppendInt(append(c.out.Buf, '*'), int64(len(lines)), 10), "\r\n"...)
+	from := c.out.Mark()
+	c.out.Writer().Array(len(lines))
 	for _, l := range lines {
-		c.out.Status(l)
+		c.out.Writer().Status(l)
 	}
 	s.gate.hold(c, from, s.commits.newest)
 	s.clients.transmit(c)

@@ -63,11 +63,7 @@ func (d *delays) scriptRan(stats *delay.Stats, began, nanos int64) {
 
 // endUnit passes on which commit the client's reply waits for. Replies keep their order, so that is the one of its latest hold.
 func (d *delays) endUnit(c *conn) {
-	seq := uint64(0)
-	if n := len(c.holds); n > 0 {
-		seq = c.holds[n-1].seq
-	}
-	d.EndUnit(&c.delays, seq)
+	d.EndUnit(&c.delays, c.out.Awaited())
 }
 
 // submit starts the commit wait of this iteration's calls. If confirm is set, reads wait for batch seq too (cluster_reads.go).

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/transport"
@@ -68,19 +69,16 @@ func (s *Server) forward(c *conn, x *command.Ctx) error {
 }
 
 // runAcrossShards runs a command without keys. If that changes the catalog, its reply waits for the other shards.
-func (s *Server) runAcrossShards(c *conn, x *command.Ctx, from int) {
+func (s *Server) runAcrossShards(c *conn, x *command.Ctx, from output.Mark) {
 	call, spec, args := s.shards.Begin(x), x.Spec, x.Args
 	s.runUnit(c, x, from)
-	if succeeded := c.sent <= from && from < len(c.out.Buf) && c.out.Buf[from] != '-'; !succeeded || c.flags&(closed|closeAfter) != 0 {
+	answer := c.out.Reply(from)
+	if len(answer) == 0 || answer[0] == '-' || c.flags&(closed|closeAfter) != 0 {
 		return
 	}
-	turn := uint64(0)
-	if n := len(c.holds); n > 0 {
-		turn = c.holds[n-1].seq
-	}
-	if spread := call.Spread(c.out.Buf[from:], turn); spread != nil {
+	if spread := call.Spread(answer, c.out.Awaited()); spread != nil {
 		x.Spec, x.Args, x.Mode = spec, args, command.FromClient
-		c.takeBack(from)
+		c.out.TakeBack(from)
 		s.commit()
 		s.replyLater(c, x, spread)
 	}

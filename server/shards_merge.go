@@ -4,11 +4,11 @@ package server
 // merges the parts. sharding/scatter.go collects them.
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // partProtocol precedes the caller's RESP version in the handshake of a connection that asks for parts. Those are in RESP3.
@@ -29,7 +29,7 @@ func (s *Server) scatter(c *conn, x *command.Ctx) {
 		return
 	}
 	words := c.Introduce()
-	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Proto()))
+	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Writer().Proto()))
 	handshake, encoded, args := string(appendCall(nil, words...)), appendCall(nil, x.Args...), cloneArgs(x.Args)
 	c.Block(x, command.Block{Timeout: command.Reply.Nil})
 	w := c.wait
@@ -51,11 +51,11 @@ func (s *Server) scatter(c *conn, x *command.Ctx) {
 }
 
 // runPart computes this shard's part. No slot moves meanwhile.
-func (s *Server) runPart(c *conn, x *command.Ctx, from int) {
+func (s *Server) runPart(c *conn, x *command.Ctx, from output.Mark) {
 	merged := x.Spec.Placement == command.OnAllShards
 	s.runUnit(c, x, from)
-	if merged && c.sent <= from && from < len(c.out.Buf) {
-		c.out.Buf = slices.Insert(c.out.Buf, from, s.shards.PartHeader()...)
+	if merged && len(c.out.Reply(from)) > 0 {
+		c.out.Prefix(from, s.shards.PartHeader())
 	} else {
 		s.clients.close(c) // the other shard asks again
 	}

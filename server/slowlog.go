@@ -22,7 +22,7 @@ func (l *slowLog) noteCall(x *command.Ctx, nanos int64) {
 		l.noteDuration(x, nanos, c)
 	}
 	if c != nil && x.Mode&command.InScript == 0 && l.busy.depth == 0 {
-		replied := len(c.out.Buf) - l.running.replyAt
+		replied := c.out.Since(l.running.replyAt)
 		if x.Mode&command.InMulti != 0 {
 			replied = 0 // it counts for EXEC
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -31,7 +32,7 @@ type accounts struct {
 	ownedBy func(user string) (library string)
 	changed func() // a user is changing, possibly without a row
 	useFile func(work func())
-	endUnit func(c *conn, from int)
+	endUnit func(c *conn, from output.Mark)
 
 	distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
 	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // At a start, users come from the "user" lines of the configuration or from the aclfile. The store has the
@@ -120,7 +121,7 @@ func (ac *accounts) loaded() error {
 		ac.log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
 		ac.ks.TouchRow(append([]byte{userRows}, name...), nil)
 	}
-	ac.endUnit(nil, 0)
+	ac.endUnit(nil, output.Mark{})
 	ac.replaced = nil
 	return nil
 }

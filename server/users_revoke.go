@@ -31,7 +31,7 @@ func (c *conn) mayResume(x *command.Ctx) bool {
 	x.Spec.Usage().Rejected++
 	c.s.acl.logRefusal(c, x.Mode, refusal.Reason, refusal.Object, user.Name)
 	c.s.stats.CountError(text)
-	c.out.Error(text)
+	c.out.Writer().Error(text)
 	return false
 }
 

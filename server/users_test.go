@@ -100,7 +100,7 @@ func TestRequestsHaveThePermissionsOfTheirToken(t *testing.T) {
 			c.beginRequest(&rest.Client{Token: token, Queued: rest.Subscribe})
 			return c
 		}
-		if got := string(request("open:any").out.Buf); !strings.Contains(got, "WRONGPASS") {
+		if got := string(request("open:any").out.Writer().Buf); !strings.Contains(got, "WRONGPASS") {
 			t.Errorf("a token of a user without a password got %q, want WRONGPASS", got)
 		}
 		c := request("ann:pw")

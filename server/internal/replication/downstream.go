@@ -370,7 +370,7 @@ func (d *downstream) send() {
 
 func (d *downstream) serve(p *Replica) {
 	c, out := p.c, p.c.Output()
-	before := len(out.Buf)
+	before := out.Mark()
 	var err error
 	if p.stage < online {
 		err = d.sendSnapshot(p)
@@ -378,12 +378,12 @@ func (d *downstream) serve(p *Replica) {
 	if p.stage == online && !p.rdbOnly {
 		for p.sent < d.marks.Durable && c.Unsent() < replicaWindow {
 			part := d.backlog.Slice(p.sent, d.marks.Durable)
-			out.Buf = append(out.Buf, part...)
+			out.Append(part)
 			p.sent += int64(len(part))
 		}
 		d.behind = d.behind || p.sent < d.marks.Durable && !c.Congested()
 	}
-	if n := len(out.Buf) - before; n > 0 {
+	if n := out.Since(before); n > 0 {
 		d.sentBytes += uint64(n)
 		c.Wrote()
 	}

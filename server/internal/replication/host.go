@@ -19,7 +19,7 @@ import (
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/resp"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // Host is what replication uses of the server.
@@ -132,7 +132,7 @@ type Conn interface {
 	LastActive() int64
 
 	// Output is its buffer. Wrote must follow an addition that is no reply.
-	Output() *resp.Writer
+	Output() *output.Buffer
 	Wrote()
 	// Unsent returns the bytes that its peer has not taken, and Congested whether the socket is full.
 	Unsent() int

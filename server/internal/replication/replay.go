@@ -92,15 +92,16 @@ func (r *replayer) call(args [][]byte, full bool) error {
 		return err
 	}
 	c, out, x := r.conn, r.conn.Output(), &r.ctx
-	out.Buf = out.Buf[:0]
-	x.KS, x.Env, x.DB, x.Client, x.Reply = r.KS, r.Env, c.DB(), c.Client(), out
+	out.Discard()
+	from := out.Mark()
+	x.KS, x.Env, x.DB, x.Client, x.Reply = r.KS, r.Env, c.DB(), c.Client(), out.Writer()
 	x.Spec, x.Args, x.Mode = spec, args, command.InMulti
 	err := command.Call(x)
 	if spec.Group == command.GroupScripting { // libraries can add and remove commands
 		clear(r.specs)
 	}
 	// RedisBloom also sends a BF.ADD that found its filter full. The module returns that error, and raises real failures.
-	if reply := out.Buf; err == nil && spec.Module != "bf" && len(reply) > 0 && reply[0] == '-' {
+	if reply := out.Reply(from); err == nil && spec.Module != "bf" && len(reply) > 0 && reply[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(reply[1:])))
 	}
 	return err

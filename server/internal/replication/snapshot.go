@@ -78,7 +78,7 @@ func (d *downstream) stepSnapshot() {
 		id, p.sent = d.backlog.ID, d.backlog.End
 	}
 	if p.psync {
-		p.c.Output().Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
+		p.c.Output().Writer().Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
 		p.c.Wrote()
 	}
 	d.writing = &snapshot{file: next.file, began: d.Clock.Uptime}
@@ -140,7 +140,8 @@ func (d *downstream) sendSnapshot(p *Replica) error {
 	c, out, snap, now := p.c, p.c.Output(), p.snapshot, d.Clock.Uptime
 	if snap == nil || !snap.done.Load() {
 		if now-p.keptAlive >= 1000 {
-			p.keptAlive, p.heard, out.Buf = now, now, append(out.Buf, '\n')
+			p.keptAlive, p.heard = now, now
+			out.Append([]byte{'\n'})
 		}
 		return nil
 	}
@@ -153,11 +154,10 @@ func (d *downstream) sendSnapshot(p *Replica) error {
 		return nil
 	}
 	if snap.sent == 0 {
-		out.Buf = fmt.Appendf(out.Buf, "$%d\r\n", snap.size)
+		out.Append(fmt.Appendf(nil, "$%d\r\n", snap.size))
 	}
-	from, n := len(out.Buf), int(min(replicaWindow, snap.size-snap.sent))
-	out.Buf = slices.Grow(out.Buf, n)[:from+n]
-	if _, err := snap.file.ReadAt(out.Buf[from:], snap.sent); err != nil {
+	n := int(min(replicaWindow, snap.size-snap.sent))
+	if _, err := snap.file.ReadAt(out.Extend(n), snap.sent); err != nil {
 		return err
 	}
 	snap.sent, p.heard = snap.sent+int64(n), now

@@ -173,17 +173,17 @@ func (k *HotKeys) reset(x *command.Ctx) error {
 	return nil
 }
 
-// Record counts a finished call for its keys. The replies of its unit so far lie between replyFrom and replyTo.
-func (k *HotKeys) Record(x *command.Ctx, nanos int64, unit uint64, replyFrom, replyTo int) {
+// Record counts a finished call for its keys. The replies of its unit so far have replied bytes.
+func (k *HotKeys) Record(x *command.Ctx, nanos int64, unit uint64, replied int) {
 	h := k.session
 	if !k.Running() {
 		return
 	}
 	if h.unit != unit {
-		h.unit, h.replied = unit, replyFrom
+		h.unit, h.replied = unit, 0
 	}
-	bytes := int64(max(0, replyTo-h.replied))
-	h.replied = replyTo
+	bytes := int64(max(0, replied-h.replied))
+	h.replied = replied
 	for _, a := range x.Args {
 		bytes += int64(len(a))
 	}
