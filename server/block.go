@@ -33,7 +33,6 @@ type wait struct {
 	saw      uint64 // the newest commit batch that it has read from before that was durable
 	claims   bool   // it waits for idle entries of a stream, so changes of consumer groups concern it
 	again    bool   // the command has run again and must go on waiting
-	anyLead  bool   // it waits for something else than data: it goes on when this node has lost the lead
 }
 
 // waits are all parked commands.
@@ -70,12 +69,12 @@ type waits struct {
 func (c *conn) Block(x *command.Ctx, b command.Block) {
 	t := &c.s.waits
 	t.events++
-	if c.wait == nil {
+	if c.wait.block == nil {
 		c.beginWait(x, b)
 	} else { // the command has run again: it keeps its place and its deadline
-		c.wait.again = true
+		c.wait.block.again = true
 	}
-	w := c.wait
+	w := c.wait.block
 	w.blocked = t.events
 	if b.Timeout != nil {
 		w.timeout, w.shows = b.Timeout, b.TimeoutShowsData
@@ -110,13 +109,12 @@ func (c *conn) beginWait(x *command.Ctx, b command.Block) {
 	if s.monitors.all != nil {
 		s.monitors.call(x) // MONITOR shows the command now, and not when it runs again
 	}
-	c.wait = w
-	c.flags |= isBlocked
+	c.wait = waitState{reason: forKey, args: w.args, block: w}
 }
 
 // remove removes the client's parked command.
 func (t *waits) remove(c *conn) {
-	w := c.wait
+	w := c.wait.block
 	if w == nil {
 		return
 	}
@@ -128,8 +126,7 @@ func (t *waits) remove(c *conn) {
 	t.retries.set(&w.retry, 0)
 	t.count--
 	t.countClaims(w, -1)
-	c.wait = nil
-	c.flags &^= isBlocked
+	c.wait = waitState{}
 }
 
 // goneKeys returns the number of keys whose deletion would wake a blocked client.
@@ -301,12 +298,12 @@ func (t *waits) later(x *command.Ctx, start func(done func(reply []byte, err err
 	}
 	c := x.Client.(*conn)
 	c.Block(x, command.Block{Timeout: func(r command.Reply) { r.Nil() }})
-	w := c.wait
-	w.anyLead = true
+	w := c.wait.block
+	c.wait.reason = forTask
 	start(func(reply []byte, err error) {
 		t.inbox.post(func() {
 			switch {
-			case c.wait != w: // gone
+			case c.wait.block != w: // gone
 			case err != nil:
 				t.fail(w, errorText(err))
 			default:

@@ -129,7 +129,7 @@ func (t *waits) serveKey(k *awaitedKey) {
 			q.cursor = nil
 		default:
 			t.rerun(w)
-			if q.fifo != nil && w.c.wait == w {
+			if q.fifo != nil && w.c.wait.block == w {
 				q.cursor = nil
 			}
 		}

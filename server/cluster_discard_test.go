@@ -240,7 +240,7 @@ func TestFailoverPausesReadsThatNeedAQuorum(t *testing.T) {
 	first.reads(`"v"`)
 	first.send("GET k")
 	s.await(t, "a paused read", func() bool {
-		return slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.flags&isPaused != 0 })
+		return slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.postponed() })
 	})
 	c.release()
 	second.reads(`"v"`)

@@ -31,16 +31,6 @@ type linkedStore interface {
 	Stalls() int64
 }
 
-// flowWait says what a client's next command waits for.
-type flowWait uint8
-
-const (
-	notDelayed     flowWait = iota
-	untilOwnCommit          // its earlier writes are durable
-	untilDrained            // there is no excess, or its turn in the queue has come
-	admitted                // the wait is over, and the command runs whatever the excess is
-)
-
 type backpressure struct {
 	clients *clients
 	gate    *gate
@@ -57,8 +47,7 @@ type backpressure struct {
 
 // delaysWrite postpones a command that must wait for the followers, and reports whether it has.
 func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
-	if c.flowWait == admitted {
-		c.flowWait = notDelayed
+	if c.wait.skips(forBacklog) {
 		return false
 	}
 	excess := b.store.Excess()
@@ -71,21 +60,21 @@ func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
 	}
 	switch {
 	case excess > maxExcess || size >= smallWrite:
-		b.delay(c, x.Args, untilDrained)
+		b.delay(c, x.Args, forBacklog)
 	case c.out.Held():
-		b.delay(c, x.Args, untilOwnCommit)
+		b.delay(c, x.Args, forOwnCommit)
 	default:
 		return false
 	}
 	return true
 }
 
-func (b *backpressure) delay(c *conn, args [][]byte, until flowWait) {
+func (b *backpressure) delay(c *conn, args [][]byte, reason waitReason) {
 	if len(b.waiting) == 0 {
 		b.turn = b.commits.newest
 	}
-	c.postpone(args)
-	c.flowWait, b.waiting = until, append(b.waiting, c)
+	c.postpone(reason, args)
+	b.waiting = append(b.waiting, c)
 	b.delays.park(c, delay.Raft)
 }
 
@@ -107,22 +96,20 @@ func (b *backpressure) release() {
 		switch {
 		case !c.delayed(): // gone, or resumed by the end of a pause
 			return true
-		case c.flowWait == untilOwnCommit && c.out.Saw() <= b.gate.durable, c.flowWait == untilDrained && excess == 0:
-			c.flowWait = notDelayed
-		case c.flowWait == untilDrained && excess <= maxExcess && b.gate.durable > b.turn:
-			c.flowWait, b.turn = admitted, b.commits.newest
+		case c.wait.reason == forOwnCommit && c.out.Saw() <= b.gate.durable, c.wait.reason == forBacklog && excess == 0:
+			c.proceed()
+		case c.wait.reason == forBacklog && excess <= maxExcess && b.gate.durable > b.turn:
+			b.turn = b.commits.newest
+			c.pass()
 		default:
 			return false
 		}
-		b.clients.resumeLater(c)
 		return true
 	})
 }
 
 // delayed reports whether c is on the list of backpressure.
-func (c *conn) delayed() bool {
-	return c.flags&isPaused != 0 && (c.flowWait == untilOwnCommit || c.flowWait == untilDrained)
-}
+func (c *conn) delayed() bool { return c.wait.reason == forOwnCommit || c.wait.reason == forBacklog }
 
 // paceInput stops reading from a client that has enough commands waiting, and resumes later. The rest then waits in the client's socket.
 func (l *clients) paceInput(c *conn) {

@@ -130,18 +130,14 @@ func (s *Server) releaseClient(c *conn) {
 		s.clients.flush(c)
 		s.clients.close(c)
 	case c.awaitsEvents() && (s.member.modeOf(c) != modeCluster || c.socket == nil): // only the leader has them
-		c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
-		s.clients.wrote(c)
-	case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
+		c.dismiss()
+	case c.wait.rule().survivesStepDown, c.actsFor != 0:
 	case c.flags&fromNode != 0: // its session has not arrived yet
-	case c.origin.node != 0 && c.portable() && c.wait != nil:
-		s.peers.handBack(c, c.wait.args)
 	case c.origin.node != 0 && c.portable():
-		s.peers.handBack(c, c.paused)
+		s.peers.handBack(c, c.wait.args)
 	case c.flags&relayed != 0: // its follower takes it to the new leader when it reconnects
-		c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
-		s.clients.wrote(c)
-	case c.wait != nil: // it continues to wait at the new leader
+		c.dismiss()
+	case c.wait.block != nil: // it continues to wait at the new leader
 		args := c.wait.args
 		s.waits.remove(c)
 		s.router.park(c, args)

@@ -80,12 +80,12 @@ func (p *peers) routeNodeCommand(c *conn, x *command.Ctx) bool {
 		p.setOnBoth(c, x, own, shared)
 		return true
 	}
+	refreshed := c.wait.skips(forStandIns)
 	lists := x.Spec == p.specs.clientList || x.Spec == p.specs.clientKill
-	if lists && x.Mode == command.FromClient && !c.refreshed && !p.member.leads && p.member.relays.Len() > 0 && p.busy.depth == 0 {
+	if lists && x.Mode == command.FromClient && !refreshed && !p.member.leads && p.member.relays.Len() > 0 && p.busy.depth == 0 {
 		p.refreshStandIns(c, x.Args)
 		return true
 	}
-	c.refreshed = false
 	return false
 }
 
@@ -99,7 +99,7 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 		p.reject(c, x.Spec, p.busy.refusal.Error())
 		return true
 	case c.out.Saw() > p.router.gate.durable: // its earlier writes come first
-		p.flow.delay(c, x.Args, untilOwnCommit)
+		p.flow.delay(c, x.Args, forOwnCommit)
 		return true
 	}
 	complete := p.connections.includeOthers(c, x)
@@ -133,7 +133,7 @@ func (m *member) actFor(c *conn) {
 // refreshStandIns postpones a command until the leader has described this node's proxied clients. If it does not, their last known state
 // serves.
 func (p *peers) refreshStandIns(c *conn, args [][]byte) {
-	c.postpone(args)
+	c.postpone(forStandIns, args)
 	store, view, timeout := p.member.store, p.member.view, p.member.askTimeout()
 	go func() {
 		answer, _ := p.ask(store, view.Leader, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
@@ -142,9 +142,8 @@ func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 			if len(values) == 1 {
 				p.updateStandIns(values[0].Elems)
 			}
-			if c.flags&isPaused != 0 {
-				c.refreshed = true
-				p.clients.resumeLater(c)
+			if c.wait.reason == forStandIns {
+				c.pass()
 			}
 		})
 	}()
@@ -209,9 +208,10 @@ func (p *peers) setOnBoth(c *conn, x *command.Ctx, own, shared [][]byte) {
 			if string(answer) != "+OK\r\n" {
 				return answer
 			}
-			p.inbox.post(func() { // before the wait ends, which runs the command
-				if c.wait != nil {
-					c.postpone(own)
+			p.inbox.post(func() { // its reply is that of the second part
+				if c.wait.block != nil {
+					p.waits.unblock(c)
+					c.postpone(forTurn, own)
 				}
 			})
 			return nil

@@ -135,8 +135,7 @@ func (m *member) dismissClients() {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
 		if c.socket != nil && c.flags&asksSentinel == 0 && knowsRole &&
 			(mode == modeSentinel || mode == modeCluster && m.leads && c.LibName == "SE.Redis") {
-			c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
-			m.clients.wrote(c)
+			c.dismiss()
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (c *conn) confirmation() error {
 
 // confirm keeps a command until askIndex has the leader's answer.
 func (rt *router) confirm(c *conn, args [][]byte) {
-	c.postpone(args)
+	c.postpone(forReadIndex, args)
 	rt.asking = append(rt.asking, c)
 }
 
@@ -70,7 +70,7 @@ func (rt *router) askIndex() {
 		rt.inbox.post(func() {
 			for i, c := range list {
 				switch {
-				case c.flags&isPaused == 0: // gone
+				case c.wait.reason != forReadIndex:
 					continue
 				case ok || c.actsFor != 0: // a node that lags must still answer about itself
 					c.confirmed = received[i]

@@ -224,8 +224,8 @@ func isRedirection(text string) bool {
 
 // park keeps a command until there is a leader that can run it.
 func (rt *router) park(c *conn, args [][]byte) {
-	c.postpone(args)
-	c.active, c.parkedAt = rt.clock.Uptime, rt.clock.Uptime
+	c.postpone(forLeader, args)
+	c.active, c.wait.deadline = rt.clock.Uptime, rt.clock.Uptime+rt.member.parkLimit()
 	rt.parked = append(rt.parked, c)
 }
 
@@ -245,8 +245,8 @@ func (rt *router) endParking() {
 	kept := rt.parked[:0]
 	for _, c := range rt.parked {
 		switch {
-		case c.flags&isPaused == 0: // gone
-		case rt.clock.Uptime-c.parkedAt < rt.member.parkLimit():
+		case c.wait.reason != forLeader:
+		case rt.clock.Uptime < c.wait.deadline:
 			kept = append(kept, c)
 		default:
 			c.gaveUp = c.received

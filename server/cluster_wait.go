@@ -52,7 +52,7 @@ func (ra *replicaAcks) wait(x *command.Ctx, t *waiter, ms int64, reply func(r co
 		reply(r, replicas, local)
 	}
 	c.Block(x, command.Block{Wait: ms, Timeout: finish})
-	t.w = c.wait
+	t.w = c.wait.block
 	ra.waiters = append(ra.waiters, t)
 }
 
@@ -60,7 +60,7 @@ func (ra *replicaAcks) wait(x *command.Ctx, t *waiter, ms int64, reply func(r co
 func (ra *replicaAcks) serve() {
 	kept := ra.waiters[:0]
 	for _, t := range ra.waiters {
-		if t.w.c.wait != t.w {
+		if t.w.c.wait.block != t.w {
 			continue // gone, or its time is over
 		}
 		if replicas, local := t.copies(ra.member); replicas >= t.want && (local || !t.local) {

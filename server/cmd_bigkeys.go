@@ -87,7 +87,7 @@ func (k *keyScan) bigkeys(x *command.Ctx) error {
 	}
 	c := x.Client.(*conn)
 	x.Block(command.Block{Timeout: command.Reply.NilArray})
-	b.wait, k.current = c.wait, b
+	b.wait, k.current = c.wait.block, b
 	return nil
 }
 
@@ -96,7 +96,7 @@ func (k *keyScan) step() {
 	b := k.current
 	switch {
 	case b == nil:
-	case b.wait.c.wait != b.wait: // the client has gone
+	case b.wait.c.wait.block != b.wait: // the client has gone
 		k.current = nil
 	case b.db < k.ks.Databases():
 		if !k.ownUnit(func() { b.walk(k.ks, k.env.Nanotime) }) {

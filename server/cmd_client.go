@@ -420,14 +420,14 @@ func (t *waits) clientUnblock(x *command.Ctx) error {
 		return err
 	}
 	c := t.clients.byID[uint64(id)]
-	if !x.Client.(*conn).sees(c) || c.wait == nil {
+	if !x.Client.(*conn).sees(c) || c.wait.block == nil {
 		x.Reply.Int(0)
 		return nil
 	}
 	if fail {
-		t.fail(c.wait, "UNBLOCKED client unblocked via CLIENT UNBLOCK")
+		t.fail(c.wait.block, "UNBLOCKED client unblocked via CLIENT UNBLOCK")
 	} else {
-		t.timeOut(c.wait)
+		t.timeOut(c.wait.block)
 	}
 	x.Reply.Int(1)
 	return nil

@@ -134,7 +134,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 		if c.Subs.Count() > 0 {
 			pubsub++
 		}
-		if c.flags&isPaused != 0 {
+		if c.wait.postponed() {
 			blocked++
 		}
 	}

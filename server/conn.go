@@ -3,7 +3,6 @@ package server
 import (
 	"log/slog"
 	"net"
-	"unsafe"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/delay"
@@ -25,8 +24,6 @@ const (
 	closed                             // gone
 	dirtyOut                           // on the loop's list of connections with new output
 	wantWrite                          // the socket was full: the poller watches for room
-	isBlocked                          // a command waits for a key
-	isPaused                           // a command waits for the end of CLIENT PAUSE
 	isResumed                          // on the list clients.resumed
 	holding                            // on the list of connections with held replies
 	fromNode                           // another server speaks, see cluster_proxy_handshake.go
@@ -34,18 +31,13 @@ const (
 	asksSentinel                       // came to the port of conn_sentinel.go
 	link                               // takes messages for the clients of another node
 	isPreempted                        // its script is preempted, see sched_preempt.go
-	commitsFirst                       // the turn is committed before the command that waits runs
 	isLagging                          // its next command waits until it has taken replies
 	hungUp                             // has gone, but commands that it has sent still run
 	isSlow                             // its last command took long, or takes long to arrive, or it sends very many
-	waitsSlow                          // the command that waits is slow: it need not be tried beside another
 	isBulk                             // a large command is arriving: see sched_throttle.go
 	neverIdle                          // the idle timeout does not apply
 	runsLive                           // it runs live queries, which this node has admitted: see push_live.go
 )
-
-// stopped are the states in which no further command is taken from the buffer.
-const stopped = closeAfter | closed | isBlocked | isPaused
 
 // conn joins a client's session with its transport, and has what the loop needs to schedule its commands. State that the client sets up
 // belongs in the session, where it declares what RESET and a change of leader do to it. Only the loop uses a conn.
@@ -60,7 +52,6 @@ type conn struct {
 	origin    origin   // zero: it is not proxied by a follower, or by one of 0.4.0 or older
 	actsFor   uint64   // the ID of the proxied client whose command it runs here, or 0: see cluster_local.go
 	proxied   *proxied // nil: it is no stand-in
-	refreshed bool     // the stand-ins are new enough for its postponed command
 	shared    bool     // it is a stream from another server, and takes no file descriptor
 	merging   merging
 	login     loginConn            // nil: the connection outlasts its password, as in Redis
@@ -82,10 +73,7 @@ type conn struct {
 	received  uint64 // bytes
 	softSince int64  // uptime when the output exceeded the soft limit; 0: it does not
 
-	wait    *wait            // with isBlocked
-	paused  [][]byte         // the command that waits, with isPaused
-	kept    int              // bytes of that command
-	told    told             // of that command
+	wait    waitState
 	live    *live.Subscriber // nil: it has never had a live query
 	slot    int              // of the running command's keys, in a cluster
 	queued  int              // bytes of messages that the running unit has for this client
@@ -97,10 +85,8 @@ type conn struct {
 
 	confirmed uint64 // a follower may run the commands up to this received byte
 	gaveUp    uint64 // the commands up to this received byte wait for no leader
-	parkedAt  int64  // uptime at which its command began to wait for one
 
-	flowWait    flowWait // see cluster_flow.go
-	inputPaused bool     // by paceInput
+	inputPaused bool // by paceInput
 
 	delays delay.Client // what its pending commands have waited for
 }
@@ -179,7 +165,7 @@ func (s *Server) forget(c *conn) {
 	}
 	s.monitors.stop(c)
 	s.scripts.ForgetDebug(c.id)
-	c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
+	c.wait = waitState{}
 }
 
 // LogValue implements slog.LogValuer.
@@ -193,12 +179,3 @@ func (c *conn) LogValue() slog.Value {
 // executing reports whether the client's own script is running or preempted. Its next commands must wait, and lie in the buffer
 // that has the script's arguments.
 func (c *conn) executing() bool { return c == c.s.running.client || c.flags&isPreempted != 0 }
-
-// postpone keeps a command that must wait. continueClient runs it.
-func (c *conn) postpone(args [][]byte) {
-	c.paused, c.kept = cloneArgs(args), 0
-	for _, a := range args {
-		c.kept += len(a) + int(unsafe.Sizeof(a))
-	}
-	c.flags |= isPaused
-}

@@ -69,10 +69,7 @@ func (c *conn) memory() int {
 	if unsent := c.transport.Unsent(); unsent > keepOutput && !c.socket.Draining() {
 		n += unsent
 	}
-	if c.paused != nil {
-		n += c.kept
-	}
-	return n
+	return n + c.wait.bytes
 }
 
 // nameSize returns what a name takes that the server remembers for a client: the name and its places in two tables.
@@ -91,7 +88,7 @@ func (c *conn) flagLetters() string {
 		{c.isReplica(), 'S'},
 		{c.Subs.Count() > 0, 'P'},
 		{c.Tx.Open, 'x'},
-		{c.flags&(isBlocked|isPaused) != 0, 'b'},
+		{c.wait.reason != notWaiting, 'b'},
 		{c.Tracking != nil, 't'},
 		{c.Tracking != nil && c.Tracking.Broken, 'R'},
 		{c.Tracking != nil && c.Tracking.Bcast, 'B'},

@@ -37,7 +37,7 @@ func TestInternalClient(t *testing.T) {
 				c.in.Feed(appendCall(nil, words...))
 				c.in.Keep()
 			}
-			if c.flags&stopped == 0 {
+			if !c.stopped() {
 				s.clients.resumeLater(c)
 			}
 		})

@@ -168,8 +168,8 @@ func (c *conn) awaitsOnlyCommit() bool { return c.out.Unsent() > 0 && c.finished
 
 // finished reports whether an ordinary client has no command left to run, and has been reading its replies.
 func (c *conn) finished() bool {
-	return !c.inputDone && (c.in.Pending() == 0 || c.flags&closeAfter != 0) && c.paused == nil && c.class() == config.ClassNormal &&
-		c.flags&(isBlocked|isPaused|isResumed|isLagging|wantWrite) == 0
+	return !c.inputDone && (c.in.Pending() == 0 || c.flags&closeAfter != 0) && c.class() == config.ClassNormal &&
+		c.wait.reason == notWaiting && c.flags&(isResumed|isLagging|wantWrite) == 0
 }
 
 // handleShort handles events until a command has been preempted. The nested iteration has then made the remaining events stale.

@@ -126,7 +126,7 @@ func (l *clients) kill(c, me *conn) {
 // hangUp ends the connection of a client that has gone. What it has sent before counts, even if it had to wait for others:
 // many clients write without reading the replies.
 func (l *clients) hangUp(c *conn) {
-	waits := c.awaitsThaw() || c.delayed() || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.paused != nil)
+	waits := c.awaitsThaw() || c.wait.rule().survivesClose || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.wait.postponed())
 	if c.flags&hungUp != 0 || !waits {
 		l.close(c)
 		return
@@ -242,7 +242,8 @@ func (l *clients) cron() {
 		l.cronLast = (l.cronLast + 1) % len(l.all)
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
-		listens := c.flags&(isBlocked|isPreempted|link|neverIdle) != 0 || c.Monitoring || c.Subs.Count() > 0 || c.isReplica()
+		listens := c.wait.rule().survivesTimeout || c.flags&(isPreempted|link|neverIdle) != 0 ||
+			c.Monitoring || c.Subs.Count() > 0 || c.isReplica()
 		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens || c.inputDone && idle > halfClosedTimeout {
 			l.logEvent("closing idle client", c)
 			l.close(c)

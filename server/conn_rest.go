@@ -124,7 +124,7 @@ func (ac *accounts) userOfToken(token string) (user *acl.User, name string) {
 // revokeTokens closes the subscriptions and blocked requests of u whose token is no longer valid.
 func (ac *accounts) revokeTokens(u *acl.User) {
 	for _, c := range slices.Clone(ac.clients.all) {
-		if c.User == u && c.request != nil && (c.request.Queued == rest.Subscribe || c.wait != nil && len(c.wait.keys) > 0) {
+		if c.User == u && c.request != nil && (c.request.Queued == rest.Subscribe || c.wait.block != nil && len(c.wait.block.keys) > 0) {
 			if now, _ := ac.userOfToken(c.request.Token); now != u {
 				ac.clients.kill(c, ac.running.client)
 			}

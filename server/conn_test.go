@@ -15,7 +15,7 @@ func TestConnHasNoSessionState(t *testing.T) {
 		unix remote laddr shared forwarded origin actsFor proxied request login replica merging
 		in out received inputDone inputPaused queued softSince counted awaited charged names
 		settings confirmed
-		flags wait paused kept told refreshed gaveUp parkedAt flowWait delays slot
+		flags wait gaveUp delays slot
 		created active last userTime live`)
 	typ := reflect.TypeFor[conn]()
 	for i := range typ.NumField() {
@@ -23,7 +23,7 @@ func TestConnHasNoSessionState(t *testing.T) {
 			t.Errorf("conn.%s is new. If a command sets it for later ones, move it to session.Session. Otherwise list it here", name)
 		}
 	}
-	if last := connFlags(1) << 20; runsLive != last {
+	if last := connFlags(1) << 16; runsLive != last {
 		t.Errorf("the last flag of conn is %#x, want %#x. A mode that a client sets belongs in session.Session", runsLive, last)
 	}
 }

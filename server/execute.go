@@ -47,10 +47,10 @@ type told struct {
 // process runs every complete command that the connection has received, unless one of them stops the connection.
 func (s *Server) process(c *conn) {
 	s.env.Mark = 0
-	s.delays.Arrive(&c.delays, c.flags&isPaused != 0)
+	s.delays.Arrive(&c.delays, c.wait.postponed())
 	defer s.containParser(c)
 	used, prefetched := quantum{uptime: s.clock.UptimeNanos}, 0
-	for c.flags&stopped == 0 && !s.sched.mustYield(c) {
+	for !c.stopped() && !s.sched.mustYield(c) {
 		s.running.parsing = true
 		args, err := c.in.Next()
 		s.running.parsing = false
@@ -80,7 +80,7 @@ func (s *Server) process(c *conn) {
 		c.in.Keep()
 		s.clients.recount(c)
 		s.clients.checkQueryBuffer(c)
-		if c.inputPaused || c.flags&(isPaused|isResumed) != 0 {
+		if c.inputPaused || c.flags&isResumed != 0 || c.wait.postponed() {
 			s.clients.paceInput(c)
 		}
 	}
@@ -95,10 +95,10 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	s.running.client = c
 	s.dispatch(c, args, from)
 	s.running.client = outer
-	if c.merging.parts != nil && c.flags&isPaused == 0 {
+	if c.merging.parts != nil && !c.wait.postponed() {
 		c.merging.parts = nil
 	}
-	if c.Replies != 0 && c.flags&isPaused == 0 {
+	if c.Replies != 0 && !c.wait.postponed() {
 		dropReply(c, from)
 	}
 	if c.out.HasLate() {
@@ -129,12 +129,12 @@ func (s *Server) dispatch(c *conn, args [][]byte, from output.Mark) {
 	case c.isReplica():
 		s.repl.Hear(c.replica, args)
 	case s.paused.all && s.member.transferring(): // even an error would wait for a confirmation that never comes
-		c.postpone(args)
+		c.postpone(forPause, args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
-		c.postpone(args)
+		c.postpone(forPause, args)
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
 		c.Tx.Queue(x.Spec, cloneArgs(args))
@@ -365,8 +365,8 @@ func (s *Server) endUnit(c *conn, from output.Mark) {
 	}
 	if c != nil && max(seq, c.out.Muted()) > s.gate.durable {
 		s.gate.hold(c, from, max(seq, c.out.Muted()))
-		if c.wait != nil {
-			c.wait.saw = seq
+		if c.wait.block != nil {
+			c.wait.block.saw = seq
 		}
 	}
 	if c != nil && c.delays.HasCalls() {
@@ -403,21 +403,17 @@ func (s *Server) touched(db int, key []byte) {
 
 // continueClient retries the postponed command of c, if it has one, and then runs the commands in its input buffer.
 func (s *Server) continueClient(c *conn) {
-	if args := c.paused; args != nil {
-		if c.flags&waitsSlow != 0 && s.scripts.SlowMustWait() {
+	if args := c.wait.args; c.wait.postponed() {
+		if c.wait.slow && s.scripts.SlowMustWait() {
 			s.preempt.waits = append(s.preempt.waits, yielded{c, args, s.preempt.depth})
 			return
 		}
-		if c.flags&commitsFirst != 0 {
+		if c.wait.reason == forBatch {
 			s.commit()
 		}
-		c.paused, c.flags = nil, c.flags&^(isPaused|commitsFirst|waitsSlow) // a new pause stops it again
-		if c.flowWait != admitted {
-			c.flowWait = notDelayed
-		}
+		s.running.toldBefore, c.wait = c.wait.told, waitState{passed: c.wait.passed}
 		s.env.Mark = s.env.Nanotime() // the run time of the retry starts here
 		s.delays.Resume(&c.delays, s.env.Mark)
-		s.running.toldBefore, c.told = c.told, told{}
 		s.execute(c, args)
 		s.running.toldBefore = told{}
 	} else {

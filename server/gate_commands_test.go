@@ -46,8 +46,8 @@ func (p gateProbe) client() *conn {
 // call runs a command in a turn of its own, and returns the client's output as take does.
 func (p gateProbe) call(c *conn, args ...[]byte) (text string, turn uint64) {
 	p.s.execute(c, args)
-	if c.wait != nil {
-		p.s.waits.timeOut(c.wait)
+	if c.wait.block != nil {
+		p.s.waits.timeOut(c.wait.block)
 	}
 	p.s.commit()
 	for len(p.store.commits) > 0 {

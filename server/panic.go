@@ -36,8 +36,8 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from output.Mar
 	}
 	if conflict, ok := p.(engine.Conflict); ok && (s.busy.depth > 0 || s.ks.InUnit() || s.running.units == units) {
 		s.conflicts(c, x, db, from)
-		if conflict.Slow && c != nil && c.flags&isPaused != 0 {
-			c.flags |= waitsSlow
+		if conflict.Slow && c != nil && c.wait.postponed() {
+			c.wait.slow = true
 		}
 		return
 	}
@@ -107,7 +107,7 @@ func (s *Server) failInternally(c *conn, x *command.Ctx, from output.Mark, numbe
 		spec = c.last // the client's command, and not one of its transaction
 	}
 	c.out.TakeBack(from)
-	if c.wait != nil {
+	if c.wait.block != nil {
 		s.waits.unblock(c)
 	}
 	from = c.out.Mark()

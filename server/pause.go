@@ -89,7 +89,7 @@ func (p *pauser) thaw() {
 }
 
 // awaitsThaw reports whether c has a command that a freeze may have stopped.
-func (c *conn) awaitsThaw() bool { return c.flags&isPaused != 0 && c.s.paused.freezes > 0 }
+func (c *conn) awaitsThaw() bool { return c.wait.postponed() && c.s.paused.freezes > 0 }
 
 func (p *pauser) apply() {
 	p.paused = p.asked
@@ -111,7 +111,7 @@ func (p *pauser) unpause() {
 func (p *pauser) resume() {
 	p.apply()
 	for _, c := range p.clients.all {
-		if c.flags&isPaused != 0 {
+		if c.wait.postponed() {
 			p.clients.resumeLater(c)
 		}
 	}

@@ -116,7 +116,7 @@ func TestPauseAtAnyCommand(t *testing.T) {
 			p.sched.resume()
 		}
 		for _, c := range clients {
-			if c.flags&stopped != 0 || c.paused != nil {
+			if c.stopped() {
 				t.Errorf("seed %d: a client is still stopped", seed)
 			}
 		}

@@ -58,8 +58,8 @@ func (c *conn) protectNext(spec *command.Spec, text string) (applied bool) {
 // refusePostponed refuses the command that c keeps, and lets its next commands run.
 func (c *conn) refusePostponed(text string) {
 	s, from := c.s, c.out.Mark()
-	spec, _ := s.table.Resolve(c.paused)
-	c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
+	spec, _ := s.table.Resolve(c.wait.args)
+	c.wait = waitState{}
 	if spec != nil {
 		spec.Usage().Rejected++
 	}

@@ -46,8 +46,8 @@ func (s *Server) timeOutParked(t *testing.T) {
 	t.Helper()
 	s.await(t, "a command that waits for a leader", func() bool {
 		for _, c := range s.clients.all {
-			if c.flags&isPaused != 0 {
-				c.parkedAt -= s.member.parkLimit()
+			if c.wait.postponed() {
+				c.wait.deadline -= s.member.parkLimit()
 				s.router.endParking()
 			}
 			if c.gaveUp > 0 && c.gaveUp == c.received {

@@ -79,7 +79,7 @@ func (h *replicationHost) Unwind(mark int)                          { h.pushes.d
 
 func (h *replicationHost) UnblockWriters() {
 	for _, c := range slices.Clone(h.clients.all) {
-		if w := c.wait; w != nil && mayWrite(w.spec, w.args) {
+		if w := c.wait.block; w != nil && mayWrite(w.spec, w.args) {
 			h.waits.fail(w, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 			c.flags |= closeAfter
 		}

@@ -27,14 +27,14 @@ type preemption struct {
 	blocks []*wait // blocking commands whose keys have changed, but that need others of a script
 }
 
-// yielded is a command that waits for the end of a script. args are c.paused, unless something else has ended the wait.
+// yielded is a command that waits for the end of a script. args are c.wait.args, unless something else has ended the wait.
 type yielded struct {
 	c     *conn
 	args  [][]byte
 	depth int // so many units were preempted: it cannot run before the last of them has ended
 }
 
-func (y yielded) waits() bool { return len(y.c.paused) > 0 && &y.c.paused[0] == &y.args[0] }
+func (y yielded) waits() bool { return len(y.c.wait.args) > 0 && &y.c.wait.args[0] == &y.args[0] }
 
 // level has what a nested turn needs for itself.
 type level struct {
@@ -207,24 +207,24 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.M
 	}
 	c.DB = db
 	c.out.TakeBack(from)
-	if w := c.wait; w != nil { // a blocking command stays blocked
+	if w := c.wait.block; w != nil { // a blocking command stays blocked
 		s.preempt.blocks = append(s.preempt.blocks, w)
 		return
 	}
-	c.postpone(x.Args)
+	c.postpone(forScript, x.Args)
 	if e := s.running.exec; e.args != nil {
 		s.transactions.resume(c, e)
-		c.postpone(e.args)
+		c.postpone(forScript, e.args)
 	}
 	now, before := s.running.told, s.running.toldBefore
-	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime())}
+	c.wait.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime())}
 	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
 		s.delays.park(c, delay.Script)
-		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused, s.preempt.depth})
+		s.preempt.waits = append(s.preempt.waits, yielded{c, c.wait.args, s.preempt.depth})
 		return
 	}
-	c.flags |= commitsFirst
+	c.wait.reason = forBatch
 	s.delays.park(c, delay.Loop)
 	s.clients.resumeLater(c)
 }
@@ -276,7 +276,7 @@ func (s *Server) scriptEnded() {
 	s.preempt.blocks = nil
 	for _, w := range blocks {
 		for _, name := range w.keys {
-			if w.c.wait == w {
+			if w.c.wait.block == w {
 				s.waits.changed(int(name[0]), []byte(name[1:]))
 			}
 		}

@@ -59,7 +59,13 @@ func (sh *scriptShares) start(c *conn) int64 { return max(sh.clock, sh.of(c).clo
 // order sorts waiting commands by their users' clocks. Among equals, those that only waited for a key come before slow scripts.
 func (sh *scriptShares) order(waiting []yielded) {
 	slices.SortStableFunc(waiting, func(a, b yielded) int {
-		return cmp.Or(cmp.Compare(sh.start(a.c), sh.start(b.c)), cmp.Compare(a.c.flags&waitsSlow, b.c.flags&waitsSlow))
+		if order := cmp.Compare(sh.start(a.c), sh.start(b.c)); order != 0 || a.c.wait.slow == b.c.wait.slow {
+			return order
+		}
+		if a.c.wait.slow {
+			return 1
+		}
+		return -1
 	})
 }
 
@@ -69,7 +75,7 @@ func (s *Server) outranked() bool {
 	earlier := func(c *conn) bool { return c != nil && c.User != nil && sh.start(c) < sh.start(running) }
 	return running != nil && running.User != nil &&
 		(slices.ContainsFunc(s.preempt.levels[:s.preempt.depth], func(l *level) bool { return earlier(l.client) }) ||
-			slices.ContainsFunc(s.preempt.waits, func(y yielded) bool { return y.c.flags&waitsSlow != 0 && earlier(y.c) }))
+			slices.ContainsFunc(s.preempt.waits, func(y yielded) bool { return y.c.wait.slow && earlier(y.c) }))
 }
 
 // forget drops the records of deleted users.

@@ -219,7 +219,7 @@ func (h *shardHost) SlotsChanged(gone func(key string) bool) {
 		if slices.ContainsFunc(c.Watched, func(w *session.Watch) bool { return gone(w.Key[1:]) }) {
 			c.Tx.Conflict = true
 		}
-		if w := c.wait; w != nil && slices.ContainsFunc(w.keys, func(name string) bool { return gone(name[1:]) }) {
+		if w := c.wait.block; w != nil && slices.ContainsFunc(w.keys, func(name string) bool { return gone(name[1:]) }) {
 			h.waits.remove(c)
 			h.router.park(c, w.args)
 		}

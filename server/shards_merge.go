@@ -32,19 +32,19 @@ func (s *Server) scatter(c *conn, x *command.Ctx) {
 	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Writer().Proto()))
 	handshake, encoded, args := string(appendCall(nil, words...)), appendCall(nil, x.Args...), cloneArgs(x.Args)
 	c.Block(x, command.Block{Timeout: command.Reply.Nil})
-	w := c.wait
-	w.anyLead = true
+	w := c.wait.block
+	c.wait.reason = forTask
 	go func() {
 		parts, err := s.shards.Gather(handshake, encoded)
 		s.inbox.post(func() {
 			switch {
-			case c.wait != w: // gone
+			case c.wait.block != w: // gone
 			case err != nil:
 				s.waits.fail(w, errorText(err))
 			default:
 				s.waits.unblock(c)
 				c.merging.parts = parts
-				c.postpone(args)
+				c.postpone(forTurn, args)
 			}
 		})
 	}()

@@ -94,7 +94,7 @@ const triggerDelayFactor = 8
 // yield lets other clients be served between two callbacks of a unit. It returns false if the unit cannot be preempted.
 func (h *callbackHost) yield() bool {
 	s, c := h.s, h.s.running.client
-	if !s.config.ScriptConcurrency || !s.ks.TracksReads() || s.waits.serving || c != nil && c.wait != nil {
+	if !s.config.ScriptConcurrency || !s.ks.TracksReads() || s.waits.serving || c != nil && c.wait.block != nil {
 		return false
 	}
 	now := s.env.Mark

@@ -1,0 +1,101 @@
+package server
+
+// A client waits for at most one thing. Meanwhile none of its later commands runs. The subsystem that ends a wait keeps an index of its
+// clients, and skips those whose reason has changed.
+
+import "unsafe"
+
+// A waitReason says what a client's command waits for.
+type waitReason uint8
+
+const (
+	notWaiting waitReason = iota
+
+	// The command has run, and is blocked (block.go).
+	forKey  // or for replicas, or for the end of a scan
+	forTask // another goroutine or node makes its reply
+
+	// The command is postponed. continueClient runs it from its start, and may do so early: it then waits again.
+	forPause     // CLIENT PAUSE, a leadership transfer or a checkpoint (pause.go)
+	forLeader    // there is none, or the slot is moving (cluster_redirect.go)
+	forReadIndex // a follower asks how far the log is committed (cluster_reads.go)
+	forStandIns  // a follower asks about its proxied clients (cluster_local.go)
+	forOwnCommit // the client's earlier writes (cluster_flow.go)
+	forBacklog   // the followers are behind (cluster_flow.go)
+	forScript    // a preempted one has its keys (sched_preempt.go)
+	forBatch     // it cannot be preempted until the open commit batch is submitted
+	forTurn      // only for the scheduler
+
+	waitReasons
+)
+
+// A waitRule says what happens to a waiting command when its connection or its server's role ends.
+type waitRule struct {
+	survivesClose    bool // it still runs after the client has gone
+	survivesTimeout  bool // the client does not count as idle
+	survivesStepDown bool // it continues on this node. Otherwise it starts again at the next leader
+}
+
+var waitRules = [waitReasons]waitRule{
+	forKey:       {survivesTimeout: true},
+	forTask:      {survivesTimeout: true, survivesStepDown: true},
+	forOwnCommit: {survivesClose: true},
+	forBacklog:   {survivesClose: true},
+}
+
+// waitState is the command that a client has sent and that cannot finish now.
+type waitState struct {
+	reason   waitReason
+	passed   waitReason // is over, so the command does not wait for it again
+	slow     bool       // the command need not be tried beside a slow script
+	args     [][]byte
+	bytes    int   // of a postponed command
+	deadline int64 // uptime at which a postponed command is refused; 0: never
+	told     told
+	block    *wait // of a blocked command, with its keys and timers
+}
+
+func (w *waitState) rule() waitRule { return waitRules[w.reason] }
+
+func (w *waitState) postponed() bool { return w.reason > forTask }
+
+// skips reports, once, whether the command has already waited for that reason.
+func (w *waitState) skips(reason waitReason) bool {
+	if w.passed != reason {
+		return false
+	}
+	w.passed = notWaiting
+	return true
+}
+
+// stopped reports whether no further command may be taken from the client's input.
+func (c *conn) stopped() bool { return c.flags&(closeAfter|closed) != 0 || c.wait.reason != notWaiting }
+
+// postpone keeps a command that must wait.
+func (c *conn) postpone(reason waitReason, args [][]byte) {
+	c.wait = waitState{reason: reason, passed: c.wait.passed, args: cloneArgs(args)}
+	for _, a := range args {
+		c.wait.bytes += len(a) + int(unsafe.Sizeof(a))
+	}
+}
+
+// proceed schedules the postponed command.
+func (c *conn) proceed() {
+	c.wait.reason = forTurn
+	c.s.clients.resumeLater(c)
+}
+
+// pass is proceed for a command that must not wait for the same reason again.
+func (c *conn) pass() {
+	c.wait.passed = c.wait.reason
+	c.proceed()
+}
+
+// dismiss closes the connection after its output, without running the command that is postponed.
+func (c *conn) dismiss() {
+	if c.wait.postponed() {
+		c.wait = waitState{}
+	}
+	c.flags |= closeAfter
+	c.s.clients.wrote(c)
+}
