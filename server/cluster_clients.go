@@ -18,7 +18,7 @@ func (cc *connectionCommands) includeOthers(me *conn, x *command.Ctx) func(answe
 	switch x.Spec {
 	case me.s.specs.clientList:
 		if f, err := cc.parseClientFilter(x, false); err == nil { // else the follower replies the error
-			lines := describeAll(f.apply(cc.notFrom(me.origin.node)))
+			lines := describeAll(f.apply(cc.notFrom(me.peer.origin.node)))
 			add = func(follower reply.Value, out *resp.Writer) { out.Verbatim("txt", verbatimText(follower)+lines) }
 		}
 	case me.s.specs.clientKill:
@@ -41,7 +41,7 @@ func (cc *connectionCommands) includeOthers(me *conn, x *command.Ctx) func(answe
 
 // killOthers kills the clients of other nodes that a CLIENT KILL names. It returns nil if there are none.
 func (cc *connectionCommands) killOthers(me *conn, x *command.Ctx) func(follower reply.Value, out *resp.Writer) {
-	list, onlyAddress := cc.notFrom(me.origin.node), len(x.Args) == 3
+	list, onlyAddress := cc.notFrom(me.peer.origin.node), len(x.Args) == 3
 	if onlyAddress {
 		list = slices.DeleteFunc(list, func(c *conn) bool { return !me.sees(c) || c.Addr != string(x.Args[2]) })
 	} else if f, err := cc.parseClientFilter(x, true); err == nil && (f.conditions["id"] != nil || f.conditions["addr"] != nil) {
@@ -66,7 +66,7 @@ func (cc *connectionCommands) killOthers(me *conn, x *command.Ctx) func(follower
 
 // notFrom returns, in a new slice, the clients of this leader that another node than the given one has accepted.
 func (cc *connectionCommands) notFrom(node uint64) []*conn {
-	return slices.DeleteFunc(cc.listed(), func(c *conn) bool { return c.origin.node == node || c.flags&fromNode != 0 })
+	return slices.DeleteFunc(cc.listed(), func(c *conn) bool { return c.peer.origin.node == node || c.kind.isPeer() })
 }
 
 // verbatimText returns a string reply without the format that RESP3 puts before it.

@@ -131,11 +131,11 @@ func (s *Server) releaseClient(c *conn) {
 		s.clients.close(c)
 	case c.awaitsEvents() && (s.member.modeOf(c) != modeCluster || c.socket == nil): // only the leader has them
 		c.dismiss()
-	case c.wait.rule().survivesStepDown, c.actsFor != 0:
-	case c.flags&fromNode != 0: // its session has not arrived yet
-	case c.origin.node != 0 && c.portable():
+	case c.wait.rule().survivesStepDown, c.peer.actsFor != 0:
+	case c.kind.isPeer(): // its session has not arrived yet
+	case c.peer.origin.node != 0 && c.portable():
 		s.peers.handBack(c, c.wait.args)
-	case c.flags&relayed != 0: // its follower takes it to the new leader when it reconnects
+	case c.kind == relayedClient: // its follower takes it to the new leader when it reconnects
 		c.dismiss()
 	case c.wait.block != nil: // it continues to wait at the new leader
 		args := c.wait.args

@@ -63,16 +63,16 @@ func (m *member) standIns() (list []*conn) {
 
 // listed returns, in a new slice, all clients of this node. The links between nodes are none: CLIENT KILL would make them lose messages.
 func (cc *connectionCommands) listed() []*conn {
-	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.actsFor != 0 || c.flags&link != 0 })
+	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.peer.actsFor != 0 || c.kind == peerLink })
 	return append(own, cc.member.standIns()...)
 }
 
 // routeNodeCommand deals with a NodeLocal command that must not run here and now, and reports whether it has.
 func (p *peers) routeNodeCommand(c *conn, x *command.Ctx) bool {
-	if c.origin.node != 0 && c.origin.node != p.member.view.Self && !c.WantsLeader {
+	if c.peer.origin.node != 0 && c.peer.origin.node != p.member.view.Self && !c.WantsLeader {
 		return p.returnToOrigin(c, x)
 	}
-	if c.actsFor != 0 && !p.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
+	if c.peer.actsFor != 0 && !p.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
 		p.router.confirm(c, x.Args)
 		return true
 	}
@@ -103,9 +103,9 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 		return true
 	}
 	complete := p.connections.includeOthers(c, x)
-	request := appendCall(nil, []byte("FOR"), decimal(c.origin.id))
+	request := appendCall(nil, []byte("FOR"), decimal(c.peer.origin.id))
 	request = appendCall(appendCall(request, c.Introduce()...), x.Args...)
-	store, node := p.member.store, c.origin.node
+	store, node := p.member.store, c.peer.origin.node
 	p.replyLater(c, x, func() (answer []byte, err error) {
 		nc, err := store.Dial(node)
 		if err == nil {
@@ -124,7 +124,7 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 // actFor gives the connection of a returned command the place of its client, on which DEBUG and protected parameters depend.
 func (m *member) actFor(c *conn) {
 	for _, r := range m.relays.All() {
-		if r.Client.id == c.actsFor {
+		if r.Client.id == c.peer.actsFor {
 			c.remote, c.unix = r.Client.remote, r.Client.unix
 		}
 	}
@@ -151,10 +151,10 @@ func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 
 // describeProxied replies the origin's ID and the line of CLIENT LIST for each client that a node proxies.
 func (p *peers) describeProxied(c *conn, node uint64) {
-	list := slices.DeleteFunc(slices.Clone(p.clients.all), func(other *conn) bool { return other.origin.node != node })
+	list := slices.DeleteFunc(slices.Clone(p.clients.all), func(other *conn) bool { return other.peer.origin.node != node })
 	c.out.Writer().Array(2 * len(list))
 	for _, other := range list {
-		c.out.Writer().Bulk(decimal(other.origin.id))
+		c.out.Writer().Bulk(decimal(other.peer.origin.id))
 		c.out.Writer().BulkString(other.describe())
 	}
 }
@@ -191,7 +191,7 @@ func (p *peers) updateStandIns(described []reply.Value) {
 
 // killStandIn closes a proxied client. If that has sent the command itself, its reply gets the time to arrive.
 func (m *member) killStandIn(c, caller *conn) {
-	if caller.actsFor == c.id {
+	if caller.peer.actsFor == c.id {
 		time.AfterFunc(m.electionTimeout(), c.proxied.relay.End)
 	} else {
 		c.proxied.relay.End()

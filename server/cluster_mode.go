@@ -133,7 +133,7 @@ func (m *member) dismissClients() {
 	m.hasLed = m.leads
 	for _, c := range m.clients.all {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
-		if c.socket != nil && c.flags&asksSentinel == 0 && knowsRole &&
+		if c.socket != nil && c.kind != sentinelClient && knowsRole &&
 			(mode == modeSentinel || mode == modeCluster && m.leads && c.LibName == "SE.Redis") {
 			c.dismiss()
 		}

@@ -55,9 +55,9 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 		return errPark
 	case c.socket != nil && (c.s.ending.stopped || c.s.ending.leaving && p.member.handover != nil): // the process would end before the reply
 		return errPark
-	case c.socket == nil && c.flags&relayed == 0:
+	case c.socket == nil && c.kind != relayedClient:
 		return p.router.moved(c, 0) // there is no socket to hand over
-	case c.origin.node != 0 && c.portable():
+	case c.peer.origin.node != 0 && c.portable():
 		p.handBack(c, args)
 		return nil
 	case c.socket == nil || !c.portable():
@@ -108,16 +108,16 @@ func (p *peers) handBack(c *conn, args [][]byte) {
 // changesSettings notes that the running command changes a user or a parameter. A follower authenticates its clients itself, so it must
 // have the change before a client that it proxies gets the reply. Otherwise that client's next connection could miss it.
 func (m *member) changesSettings() {
-	if c := m.clients.running.client; c != nil && c.origin.node != 0 {
-		c.settings = m.ks.Turn()
+	if c := m.clients.running.client; c != nil && c.peer.origin.node != 0 {
+		c.peer.settings = m.ks.Turn()
 	}
 }
 
 // awaitOrigin makes the replies that the gate is about to release wait until the client's own node has applied their commits.
 func (c *conn) awaitOrigin(durable uint64) {
 	c.stream().Barrier()
-	if c.settings <= durable {
-		c.settings = 0
+	if c.peer.settings <= durable {
+		c.peer.settings = 0
 	}
 }
 

@@ -45,7 +45,7 @@ func (p *peers) acceptNode(nc net.Conn) {
 			c.transport.Close(true)
 			return false
 		}
-		c.flags |= fromNode
+		c.kind = newPeer
 		p.clients.add(c)
 		return true
 	})
@@ -65,17 +65,18 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 	}
 	switch kind := string(args[0]); {
 	case c.stream().Relayed() && len(args) == 5 && kind == "PROXY":
-		c.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
+		c.peer.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
-		p.clients.renumber(c, c.origin.id)
-	case c.flags&link == 0 && len(args) == 5 && kind == rest.Handshake:
+		p.clients.renumber(c, c.peer.origin.id)
+	case c.kind == newPeer && len(args) == 5 && kind == rest.Handshake:
 		queued, _ := strconv.Atoi(string(args[4]))
+		c.kind = directClient
 		c.beginRequest(&rest.Client{Token: string(args[1]), Addr: string(args[2]), LocalAddr: string(args[3]), Queued: queued})
-	case c.flags&link == 0 && len(args) == 2 && kind == "FOR":
-		c.actsFor = at(1)
-	case c.flags&link == 0 && len(args) == 2 && kind == "PROXIED":
+	case c.kind == newPeer && len(args) == 2 && kind == "FOR":
+		c.peer.actsFor = at(1)
+	case c.kind == newPeer && len(args) == 2 && kind == "PROXIED":
 		p.describeProxied(c, at(1))
-	case c.flags&link != 0 && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
+	case c.kind == peerLink && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
 		p.pushes.immediately(func() {
 			if kind == "PUBLISH" {
 				p.hub.publish(args[1], args[2])
@@ -83,15 +84,15 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 				p.hub.publishShard(args[1], args[2])
 			}
 		})
-	case c.flags&link == 0 && len(args) == 2 && kind == "MESSAGES":
-		c.flags |= link
+	case c.kind == newPeer && len(args) == 2 && kind == "MESSAGES":
+		c.kind = peerLink
 		c.Name = string(args[1])
-		if c.forwarded {
+		if c.peer.forwarded {
 			p.clients.replaceLink(c)
 		}
-	case c.flags&link == 0 && kind == session.Introduction && p.introduce(c, args):
-		c.flags = c.flags&^fromNode | relayed
-		if c.actsFor != 0 {
+	case c.kind == newPeer && kind == session.Introduction && p.introduce(c, args):
+		c.kind = relayedClient
+		if c.peer.actsFor != 0 {
 			p.member.actFor(c)
 		}
 	default:
@@ -108,7 +109,7 @@ func (p *peers) introduce(c *conn, args [][]byte) bool {
 		return false
 	}
 	if version, ok := strings.CutPrefix(string(args[3]), partProtocol); ok {
-		c.merging.proto, _ = strconv.Atoi(version)
+		c.peer.merging.proto, _ = strconv.Atoi(version)
 		c.RESP3 = true
 	}
 	c.sessionChanged()
@@ -162,7 +163,7 @@ func (p *peers) ask(store ClusterStore, node uint64, question []byte, timeout ti
 func (h *hub) forward(kind string, channel, payload []byte) {
 	m := message{channel: channel, payload: payload}
 	if h.replicas != nil {
-		h.replicas.queued = 0 // no output limit applies
+		h.replicas.usage.queued = 0 // no output limit applies
 		h.pushes.send(h.replicas, kind, "", &m)
 	}
 	if h.otherShards != nil && kind == "PUBLISH" {
@@ -217,7 +218,7 @@ func (p *peers) dialLink(store ClusterStore, n cluster.Node) {
 		return
 	}
 	p.serveStream(nc, func(c *conn) bool {
-		c.flags, c.shared = c.flags|link|fromNode, sharesSocket(nc)
+		c.kind, c.shared = peerLink, sharesSocket(nc)
 		p.clients.add(c)
 		c.Name = n.Name()
 		c.out.Append(appendCall(nil, []byte("MESSAGES"), []byte(p.member.name())))

@@ -72,7 +72,7 @@ func (rt *router) askIndex() {
 				switch {
 				case c.wait.reason != forReadIndex:
 					continue
-				case ok || c.actsFor != 0: // a node that lags must still answer about itself
+				case ok || c.peer.actsFor != 0: // a node that lags must still answer about itself
 					c.confirmed = received[i]
 				default:
 					c.gaveUp = received[i]

@@ -68,7 +68,7 @@ func (rt *router) redirect(x *command.Ctx) error {
 	switch {
 	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
 		return errPark // the group's time may be behind this machine's
-	case !ok || c.flags&runsLive != 0 || !c.KnowsCluster && rt.member.leads:
+	case !ok || c.kind == queryClient || !c.KnowsCluster && rt.member.leads:
 		return nil
 	case rt.member.modeOf(c) == modeSentinel && !rt.member.leads:
 		return rt.asReplica(c, x)

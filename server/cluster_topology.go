@@ -386,7 +386,7 @@ func (m *member) readWrite(x *command.Ctx) error {
 func (m *member) clusterLinks(x *command.Ctx) error {
 	var list []*conn
 	for _, c := range m.clients.all {
-		if c.flags&link != 0 {
+		if c.kind == peerLink {
 			list = append(list, c)
 		}
 	}

@@ -330,7 +330,7 @@ func clientCapa(x *command.Ctx) error {
 			x.Client.(*conn).Redirects = true
 		} else if x.Is(i, "leader") {
 			c := x.Client.(*conn)
-			c.WantsLeader = c.origin.node != 0
+			c.WantsLeader = c.peer.origin.node != 0
 		}
 	}
 	x.Reply.Status("OK")

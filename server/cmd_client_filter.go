@@ -30,7 +30,7 @@ type clientFilter struct {
 
 func (cc *connectionCommands) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, error) {
 	me, skipMe := x.Client.(*conn), kill
-	notSkipped := func(c *conn) bool { return !skipMe || c != me && c.id != me.actsFor }
+	notSkipped := func(c *conn) bool { return !skipMe || c != me && c.id != me.peer.actsFor }
 	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": notSkipped}}
 	for i := 2; i < len(x.Args); i += 2 {
 		if i+1 == len(x.Args) {

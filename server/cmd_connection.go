@@ -209,7 +209,7 @@ func (cc *connectionCommands) greet(x *command.Ctx, c *conn, proto int64) {
 	r, mode := x.Reply, cc.member.modeOf(c)
 	split := cc.shards.Enabled() && cc.shards.Distributed()
 	switch {
-	case c.flags&asksSentinel != 0:
+	case c.kind == sentinelClient:
 		r.Map(6)
 	default:
 		r.Map(7 + info.Flag(split) + info.Flag(mode != modeAuto))
@@ -223,7 +223,7 @@ func (cc *connectionCommands) greet(x *command.Ctx, c *conn, proto int64) {
 	r.BulkString("id")
 	r.Int(int64(c.id))
 	r.BulkString("mode")
-	if c.flags&asksSentinel != 0 {
+	if c.kind == sentinelClient {
 		r.BulkString("sentinel")
 		r.BulkString("modules")
 		r.Array(0)

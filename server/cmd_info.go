@@ -140,7 +140,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 	}
 	watching, links := 0, 0
 	for _, c := range s.clients.all {
-		if c.flags&link != 0 {
+		if c.kind == peerLink {
 			links++
 		}
 		if len(c.Watched) > 0 {
@@ -161,9 +161,9 @@ func (s *Server) infoClients(b *strings.Builder) {
 func (l *clients) memoryByKind() (normal, replicas, links int64) {
 	for _, c := range l.all {
 		if c.isReplica() {
-			replicas += int64(c.counted)
-		} else if c.flags&link != 0 {
-			links += int64(c.counted)
+			replicas += int64(c.usage.counted)
+		} else if c.kind == peerLink {
+			links += int64(c.usage.counted)
 		}
 	}
 	return l.memory - replicas - links, replicas, links

@@ -128,7 +128,7 @@ func (t *transactions) resume(c *conn, e execution) {
 	c.Tx, c.Watched = e.tx, e.watched
 	for _, w := range e.watched {
 		t.watches.byKey[w.Key] = append(t.watches.byKey[w.Key], w)
-		c.names += nameSize(len(w.Key))
+		c.usage.names += nameSize(len(w.Key))
 	}
 }
 

@@ -20,23 +20,17 @@ import (
 type connFlags uint32
 
 const (
-	closeAfter   connFlags = 1 << iota // close when all replies are sent
-	closed                             // gone
-	dirtyOut                           // on the loop's list of connections with new output
-	wantWrite                          // the socket was full: the poller watches for room
-	isResumed                          // on the list clients.resumed
-	holding                            // on the list of connections with held replies
-	fromNode                           // another server speaks, see cluster_proxy_handshake.go
-	relayed                            // the client is connected to another node
-	asksSentinel                       // came to the port of conn_sentinel.go
-	link                               // takes messages for the clients of another node
-	isPreempted                        // its script is preempted, see sched_preempt.go
-	isLagging                          // its next command waits until it has taken replies
-	hungUp                             // has gone, but commands that it has sent still run
-	isSlow                             // its last command took long, or takes long to arrive, or it sends very many
-	isBulk                             // a large command is arriving: see sched_throttle.go
-	neverIdle                          // the idle timeout does not apply
-	runsLive                           // it runs live queries, which this node has admitted: see push_live.go
+	closeAfter  connFlags = 1 << iota // close when all replies are sent
+	closed                            // gone
+	dirtyOut                          // on the loop's list of connections with new output
+	wantWrite                         // the socket was full: the poller watches for room
+	isResumed                         // on the list clients.resumed
+	holding                           // on the list of connections with held replies
+	isPreempted                       // its script is preempted, see sched_preempt.go
+	isLagging                         // its next command waits until it has taken replies
+	hungUp                            // has gone, but commands that it has sent still run
+	isSlow                            // its last command took long, or takes long to arrive, or it sends very many
+	isBulk                            // a large command is arriving: see sched_throttle.go
 )
 
 // conn joins a client's session with its transport, and has what the loop needs to schedule its commands. State that the client sets up
@@ -46,49 +40,51 @@ type conn struct {
 	transport transport.Transport
 	socket    *transport.Socket // the same, if the loop polls it
 
-	s         *Server
-	id        uint64
-	forwarded bool     // a process of another shard has dialled it
-	origin    origin   // zero: it is not proxied by a follower, or by one of 0.4.0 or older
-	actsFor   uint64   // the ID of the proxied client whose command it runs here, or 0: see cluster_local.go
-	proxied   *proxied // nil: it is no stand-in
-	shared    bool     // it is a stream from another server, and takes no file descriptor
-	merging   merging
-	login     loginConn            // nil: the connection outlasts its password, as in Redis
-	request   *rest.Client         // nil: it serves no HTTP request
-	replica   *replication.Replica // nil: it has sent no replication command
-	unix      bool
-	inputDone bool   // the client has closed its sending side, and waits for held replies
-	remote    net.IP // nil for Unix sockets and in-process clients
-	laddr     string
-	flags     connFlags
-	in        resp.Reader
-	out       output.Buffer
-	settings  uint64    // the turn in which a proxied client has changed a user or parameter, until that is durable
-	userTime  *userTime // of user; nil until it is needed
+	s     *Server
+	id    uint64
+	index int // in clients.all
+	flags connFlags
 
-	created   int64 // uptime
-	active    int64 // uptime of the last command
-	last      *command.Spec
-	received  uint64 // bytes
-	softSince int64  // uptime when the output exceeded the soft limit; 0: it does not
+	kind    clientKind
+	peer    peerState
+	proxied *proxied             // nil: it is no stand-in
+	login   loginConn            // nil: the connection outlasts its password, as in Redis
+	request *rest.Client         // nil: it serves no HTTP request
+	replica *replication.Replica // nil: it has sent no replication command
+	live    *live.Subscriber     // nil: it has never had a live query
 
-	wait    waitState
-	live    *live.Subscriber // nil: it has never had a live query
-	slot    int              // of the running command's keys, in a cluster
-	queued  int              // bytes of messages that the running unit has for this client
-	names   int              // bytes of the keys that it watches, and of the channels and prefixes that it has subscribed to
-	index   int              // in clients.all
-	counted int              // its share of clients.memory
-	awaited int              // its share of clients.awaited
-	charged rest.Share       // of rest-max-memory, for the output of a request
+	shared bool // it is a stream from another server, and takes no file descriptor
+	unix   bool
+	remote net.IP // nil for Unix sockets and in-process clients
+	laddr  string
 
-	confirmed uint64 // a follower may run the commands up to this received byte
-	gaveUp    uint64 // the commands up to this received byte wait for no leader
+	in          resp.Reader
+	received    uint64 // bytes
+	confirmed   uint64 // a follower may run the commands up to this received byte
+	gaveUp      uint64 // the commands up to this received byte wait for no leader
+	inputDone   bool   // the client has closed its sending side, and waits for held replies
+	inputPaused bool   // by paceInput
 
-	inputPaused bool // by paceInput
+	wait  waitState
+	out   output.Buffer
+	usage clientUsage
 
-	delays delay.Client // what its pending commands have waited for
+	created  int64 // uptime
+	active   int64 // uptime of the last command
+	last     *command.Spec
+	slot     int          // of the running command's keys, in a cluster
+	userTime *userTime    // of user; nil until it is needed
+	delays   delay.Client // what its pending commands have waited for
+}
+
+// clientUsage is what a client holds of the memory that has limits.
+type clientUsage struct {
+	queued    int        // bytes of messages that the running unit has for it
+	names     int        // bytes of the keys that it watches, and of the channels and prefixes that it has subscribed to
+	counted   int        // its share of clients.memory
+	awaited   int        // its share of clients.awaited
+	charged   rest.Share // of rest-max-memory, for the output of a request
+	softSince int64      // uptime when the output exceeded the soft limit; 0: it does not
 }
 
 var _ command.Client = (*conn)(nil)
@@ -156,7 +152,7 @@ func (s *Server) forget(c *conn) {
 	s.waits.remove(c)
 	s.watches.discard(c)
 	s.watches.unwatch(c)
-	if c.flags&asksSentinel != 0 {
+	if c.kind == sentinelClient {
 		s.sentinel.hub.unsubscribeAll(c)
 		s.sentinel.tracked.stop(c)
 	} else {

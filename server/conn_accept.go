@@ -54,7 +54,7 @@ func (s *Server) serveSocket(a transport.Accepted, l *listen.Socket) {
 		return
 	}
 	if l.Sentinel {
-		c.flags |= asksSentinel
+		c.kind = sentinelClient
 		c.Anonymous, c.in.Unauthenticated = false, true // nobody needs a password, and the limits are low
 	}
 	if !l.TLS && c.socket.Offload() {

@@ -64,7 +64,7 @@ func (c *conn) describe() string {
 // memory estimates the bytes that the client takes.
 func (c *conn) memory() int {
 	used, free := c.in.Buffered()
-	n := 1024 + used + free + c.socket.ReadAhead() + c.out.Cap() + c.Tx.Memory() + c.names
+	n := 1024 + used + free + c.socket.ReadAhead() + c.out.Cap() + c.Tx.Memory() + c.usage.names
 	// A transport does not report when it has sent less than keepOutput. What waits only for an I/O thread is not the client's doing.
 	if unsent := c.transport.Unsent(); unsent > keepOutput && !c.socket.Draining() {
 		n += unsent

@@ -10,7 +10,7 @@ import (
 // maxmemory-clients. CLIENT LIST shows it under name. The loop calls the methods of its transport.
 func (s *Server) newInternalClient(name string, user *acl.User, t transport.Transport) *conn {
 	c := s.newConn()
-	c.transport, c.flags, c.laddr = t, neverIdle, "internal:0"
+	c.transport, c.kind, c.laddr = t, internalClient, "internal:0"
 	c.Name, c.Addr, c.NoEvict, c.KnowsCluster, c.SeesRaft = name, c.laddr, true, false, true
 	c.setUser(user, true)
 	s.clients.add(c)

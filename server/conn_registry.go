@@ -167,20 +167,20 @@ func (l *clients) checkQueryBuffer(c *conn) {
 func (l *clients) recount(c *conn) {
 	n := c.memory() - c.out.Exempted()
 	awaited := c.in.Awaited()
-	l.memory += int64(n - c.counted)
-	l.awaited += int64(awaited - c.awaited)
-	c.counted, c.awaited = n, awaited
+	l.memory += int64(n - c.usage.counted)
+	l.awaited += int64(awaited - c.usage.awaited)
+	c.usage.counted, c.usage.awaited = n, awaited
 	if c.awaitsResponse() {
-		l.http.Resize(&c.charged, c, c.out.Unsent()) // outputRoom has left the room for it
+		l.http.Resize(&c.usage.charged, c, c.out.Unsent()) // outputRoom has left the room for it
 	}
 }
 
 // uncount takes c's buffers out of the sums.
 func (l *clients) uncount(c *conn) {
-	l.memory -= int64(c.counted)
-	l.awaited -= int64(c.awaited)
-	c.counted, c.awaited = 0, 0
-	l.http.Resize(&c.charged, c, 0)
+	l.memory -= int64(c.usage.counted)
+	l.awaited -= int64(c.usage.awaited)
+	c.usage.counted, c.usage.awaited = 0, 0
+	l.http.Resize(&c.usage.charged, c, 0)
 }
 
 // evict closes clients, the largest first, until all together take no more than maxmemory-clients. What they have begun
@@ -206,7 +206,7 @@ func (l *clients) evict() {
 			}
 			l.stats.EvictedClients++
 			l.lastEviction = l.clock.Uptime
-			l.log.Info("evicting client", "client", c, "awaited", c.awaited)
+			l.log.Info("evicting client", "client", c, "awaited", c.usage.awaited)
 			l.close(c)
 		}
 	}
@@ -219,7 +219,7 @@ func (l *clients) largest() (list []*conn) {
 		if c.NoEvict || c.flags&closed != 0 || c == l.running.client {
 			continue
 		}
-		switch size := bits.Len(uint(c.counted + c.awaited)); {
+		switch size := bits.Len(uint(c.usage.counted + c.usage.awaited)); {
 		case size > largest:
 			largest, list = size, append(list[:0], c)
 		case size == largest:
@@ -242,7 +242,7 @@ func (l *clients) cron() {
 		l.cronLast = (l.cronLast + 1) % len(l.all)
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
-		listens := c.wait.rule().survivesTimeout || c.flags&(isPreempted|link|neverIdle) != 0 ||
+		listens := c.wait.rule().survivesTimeout || c.flags&isPreempted != 0 || c.kind == peerLink || c.kind == internalClient ||
 			c.Monitoring || c.Subs.Count() > 0 || c.isReplica()
 		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens || c.inputDone && idle > halfClosedTimeout {
 			l.logEvent("closing idle client", c)

@@ -135,8 +135,7 @@ func (ac *accounts) revokeTokens(u *acl.User) {
 // beginRequest makes c the client of a request, or ends it with a refusal.
 func (c *conn) beginRequest(r *rest.Client) {
 	s := c.s
-	c.request, c.Addr, c.laddr, c.forwarded = r, r.Addr, r.LocalAddr, false
-	c.flags &^= fromNode
+	c.request, c.Addr, c.laddr, c.peer.forwarded = r, r.Addr, r.LocalAddr, false
 	c.KnowsCluster = false
 	c.remote = net.IPv4zero // never local: the loopback address may be that of a reverse proxy
 	if addr, err := netip.ParseAddrPort(r.Addr); err == nil && !addr.Addr().IsLoopback() {
@@ -247,7 +246,7 @@ func (r *localRequest) Close(bool) {
 }
 
 func (r *localRequest) Send(b []byte) (int, error) {
-	r.conn.s.rest.budget.Resize(&r.conn.charged, r.conn, 0) // the response takes it over
+	r.conn.s.rest.budget.Resize(&r.conn.usage.charged, r.conn, 0) // the response takes it over
 	if _, err := r.out.Write(b); err != nil {
 		r.conn.flags |= closeAfter
 	}
@@ -258,7 +257,7 @@ func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte,
 	s, r := (*Server)(n), &localRequest{Client: client, out: out, done: make(chan struct{})}
 	s.inbox.post(func() {
 		c := s.newConn()
-		r.conn, c.transport, c.shared, c.flags = c, r, true, neverIdle
+		r.conn, c.transport, c.shared, c.kind = c, r, true, internalClient
 		c.in.Feed(commands)
 		c.received = uint64(len(commands))
 		s.clients.add(c)

@@ -171,5 +171,5 @@ func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
 
 // sees reports whether c's CLIENT commands may show or affect other, which may be nil.
 func (c *conn) sees(other *conn) bool {
-	return other != nil && (c.flags&asksSentinel == 0 || other.flags&asksSentinel != 0)
+	return other != nil && (c.kind != sentinelClient || other.kind == sentinelClient)
 }

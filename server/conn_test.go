@@ -11,19 +11,19 @@ import (
 // has no such declaration, so the list of them is closed.
 func TestConnHasNoSessionState(t *testing.T) {
 	known := strings.Fields(`
-		Session transport socket s id index
-		unix remote laddr shared forwarded origin actsFor proxied request login replica merging
-		in out received inputDone inputPaused queued softSince counted awaited charged names
-		settings confirmed
-		flags wait gaveUp delays slot
-		created active last userTime live`)
+		Session transport socket s id index flags
+		kind peer proxied login request replica live
+		shared unix remote laddr
+		in received confirmed gaveUp inputDone inputPaused
+		wait out usage
+		created active last slot userTime delays`)
 	typ := reflect.TypeFor[conn]()
 	for i := range typ.NumField() {
 		if name := typ.Field(i).Name; !slices.Contains(known, name) {
 			t.Errorf("conn.%s is new. If a command sets it for later ones, move it to session.Session. Otherwise list it here", name)
 		}
 	}
-	if last := connFlags(1) << 16; runsLive != last {
-		t.Errorf("the last flag of conn is %#x, want %#x. A mode that a client sets belongs in session.Session", runsLive, last)
+	if last := connFlags(1) << 10; isBulk != last {
+		t.Errorf("the last flag of conn is %#x, want %#x. A mode that a client sets belongs in session.Session", isBulk, last)
 	}
 }

@@ -75,7 +75,7 @@ func (s *Server) arrived(a arrival) {
 	case c.flags&closed != 0:
 	case a.endsEarly():
 		s.inbox.late = append(s.inbox.late, a)
-	case a.data == nil && c.origin.node != 0 && !c.executing() && c.finished():
+	case a.data == nil && c.peer.origin.node != 0 && !c.executing() && c.finished():
 		c.inputDone, c.flags = true, c.flags|closeAfter
 		s.clients.wrote(c)
 	case a.data == nil:

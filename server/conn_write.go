@@ -114,7 +114,7 @@ func (l *clients) writable(c *conn) {
 
 // limitOutput closes a client whose output has passed client-output-buffer-limit.
 func (l *clients) limitOutput(c *conn) {
-	if c.out.Len() < keepOutput && !c.out.Overflowed() && c.softSince == 0 || c.flags&closed != 0 {
+	if c.out.Len() < keepOutput && !c.out.Overflowed() && c.usage.softSince == 0 || c.flags&closed != 0 {
 		return
 	}
 	if c.isReplica() { // replication has its own limits
@@ -123,12 +123,12 @@ func (l *clients) limitOutput(c *conn) {
 	limit, n := l.config.OutputLimits[c.class()], c.unsent()
 	over := limit.Hard > 0 && n >= limit.Hard || c.out.Overflowed()
 	if limit.Soft > 0 && n >= limit.Soft {
-		if c.softSince == 0 {
-			c.softSince = l.clock.Uptime
+		if c.usage.softSince == 0 {
+			c.usage.softSince = l.clock.Uptime
 		}
-		over = over || l.clock.Uptime-c.softSince > int64(limit.Seconds)*1000
+		over = over || l.clock.Uptime-c.usage.softSince > int64(limit.Seconds)*1000
 	} else {
-		c.softSince = 0
+		c.usage.softSince = 0
 	}
 	if over {
 		l.log.Warn("closing client that reached its output buffer limit", "client", c)
@@ -145,7 +145,7 @@ func (l *clients) outputRoom(c *conn) int {
 		room = hard
 	}
 	if c.awaitsResponse() {
-		room = min(room, l.http.Room(c.charged, c))
+		room = min(room, l.http.Room(c.usage.charged, c))
 	}
 	return room
 }
@@ -155,7 +155,7 @@ func (c *conn) class() int {
 	if c.isReplica() {
 		return config.ClassReplica
 	}
-	if c.Subs.Count() > 0 || c.Monitoring || c.flags&link != 0 || c.proxied != nil && strings.Contains(c.proxied.flags, "P") {
+	if c.Subs.Count() > 0 || c.Monitoring || c.kind == peerLink || c.proxied != nil && strings.Contains(c.proxied.flags, "P") {
 		return config.ClassPubSub
 	}
 	return config.ClassNormal

@@ -93,10 +93,17 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
-	s.dispatch(c, args, from)
+	x := &s.ctx
+	x.Spec, x.Args = nil, args
+	s.running.told, s.running.preemptedAt, s.running.away, s.running.collected = told{}, 0, 0, nil
+	if c.runsCommands() {
+		s.dispatch(c, x, from)
+	} else {
+		s.converse(c, x, from)
+	}
 	s.running.client = outer
-	if c.merging.parts != nil && !c.wait.postponed() {
-		c.merging.parts = nil
+	if c.peer.merging.parts != nil && !c.wait.postponed() {
+		c.peer.merging.parts = nil
 	}
 	if c.Replies != 0 && !c.wait.postponed() {
 		dropReply(c, from)
@@ -113,21 +120,11 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	}
 }
 
-// dispatch takes a command through its stages. A stage that returns true has dealt with the command. The reply begins at
-// offset from of the client's output.
-func (s *Server) dispatch(c *conn, args [][]byte, from output.Mark) {
-	x := &s.ctx
-	x.Spec, x.Args = nil, args
-	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
-	s.running.collected = nil
+// dispatch takes a command through its stages. A stage that returns true has dealt with the command. The reply begins at from.
+func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
+	args := x.Args
 	defer s.contain(c, x, c.DB, from, s.running.units)
 	switch {
-	case c.flags&fromNode != 0:
-		s.peers.fromNode(c, args)
-	case c.flags&asksSentinel != 0:
-		s.sentinel.call(x, c, args)
-	case c.isReplica():
-		s.repl.Hear(c.replica, args)
 	case s.paused.all && s.member.transferring(): // even an error would wait for a confirmation that never comes
 		c.postpone(forPause, args)
 	case s.unknown(c, x):
@@ -140,7 +137,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from output.Mark) {
 		c.Tx.Queue(x.Spec, cloneArgs(args))
 		c.out.Writer().Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
-	case c.merging.proto != 0:
+	case c.peer.merging.proto != 0:
 		s.runPart(c, x, from)
 	case s.shards.Enabled() && len(x.Spec.Keys) == 0:
 		s.runAcrossShards(c, x, from)

@@ -93,7 +93,7 @@ func (s *Server) acknowledge() {
 
 // acknowledge ends the holds that wait for a turn up to durable, and reports whether there were any.
 func (c *conn) acknowledge(durable uint64) bool {
-	if c.settings != 0 {
+	if c.peer.settings != 0 {
 		c.awaitOrigin(durable)
 	}
 	return c.out.Release(durable)

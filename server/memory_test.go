@@ -53,7 +53,7 @@ func TestClientNames(t *testing.T) {
 	w := newWire(t, s.Dial())
 	w.do("HELLO 3") // a subscriber may send other commands
 	size := func() (n int) {
-		s.Do(func() { n = s.clients.all[0].names })
+		s.Do(func() { n = s.clients.all[0].usage.names })
 		return n
 	}
 	name := strings.Repeat("n", 1000)

@@ -88,7 +88,7 @@ func (h *hub) add(c *conn, i int, name []byte) {
 	}
 	own[string(name)] = struct{}{}
 	sp.all[string(name)] = append(sp.all[string(name)], c)
-	c.names += nameSize(len(name))
+	c.usage.names += nameSize(len(name))
 }
 
 func (h *hub) remove(c *conn, i int, name string) {
@@ -100,7 +100,7 @@ func (h *hub) remove(c *conn, i int, name string) {
 	if c.live != nil && i != patternSpace {
 		h.live.Unsubscribe(c.live, live.Channel{Name: name, Sharded: i == shardSpace})
 	}
-	c.names -= nameSize(len(name))
+	c.usage.names -= nameSize(len(name))
 	list := sp.all[name]
 	k := slices.Index(list, c)
 	if list = slices.Delete(list, k, k+1); len(list) == 0 {
@@ -172,7 +172,7 @@ func (h *hub) publishShard(channel, payload []byte) int {
 }
 
 // awaitsEvents reports whether c has subscribed to keyspace events.
-func (c *conn) awaitsEvents() bool { return c.flags&asksSentinel == 0 && c.Subs.HasEvents() }
+func (c *conn) awaitsEvents() bool { return c.kind != sentinelClient && c.Subs.HasEvents() }
 
 func appendEventChannel(dst []byte, prefix string, db int) []byte {
 	dst = append(dst, prefix...)

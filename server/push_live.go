@@ -214,7 +214,7 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	s := r.s
 	if r.client == nil {
 		r.client = s.newConn()
-		r.client.Name, r.client.Addr, r.client.laddr, r.client.flags = "live-query", "live:0", "live:0", runsLive
+		r.client.Name, r.client.Addr, r.client.laddr, r.client.kind = "live-query", "live:0", "live:0", queryClient
 	}
 	user := s.acl.users[q.User]
 	if user == nil || s.paused.until != 0 && s.paused.all || s.ending.stopped {

@@ -64,7 +64,7 @@ type message struct {
 // send queues a message for c. If more is queued already than client-output-buffer-limit allows, c gets no
 // more messages and is closed when the unit ends.
 func (o *outbox) send(c *conn, kind, pattern string, m *message) {
-	if limit := o.config.OutputLimits[config.ClassPubSub].Hard; limit > 0 && c.queued >= limit {
+	if limit := o.config.OutputLimits[config.ClassPubSub].Hard; limit > 0 && c.usage.queued >= limit {
 		return
 	}
 	if !m.saved {
@@ -76,7 +76,7 @@ func (o *outbox) send(c *conn, kind, pattern string, m *message) {
 // queue adds a message.
 func (o *outbox) queue(p push) {
 	n := p.size()
-	p.c.queued += n
+	p.c.usage.queued += n
 	o.ks.Hold(n + int(unsafe.Sizeof(p)))
 	o.list.append(p)
 }
@@ -94,7 +94,7 @@ func (p *push) size() int {
 func (o *outbox) drop(n int) {
 	for i := n; i < o.list.len(); i++ {
 		p := o.list.at(i)
-		p.c.queued -= p.size()
+		p.c.usage.queued -= p.size()
 	}
 	o.list.truncate(n)
 	o.running.invalidated = 0
@@ -132,10 +132,10 @@ func (o *outbox) immediately(f func()) {
 // write writes a message to its client's output. The client's first message makes room for all of them.
 func (o *outbox) write(p *push, seq uint64) {
 	w, from := p.c.out.Writer(), p.c.out.Mark()
-	if p.c.queued > pushChunk {
-		p.c.out.Grow(p.c.queued)
+	if p.c.usage.queued > pushChunk {
+		p.c.out.Grow(p.c.usage.queued)
 	}
-	p.c.queued = 0
+	p.c.usage.queued = 0
 	p.c.out.Limit(o.clients.outputRoom(p.c))
 	switch p.kind {
 	case "pmessage":
@@ -175,7 +175,7 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	p := l.told[every]
 	if p != nil && c.Tracking.Bcast {
 		p.keys = append(p.keys, key)
-		c.queued += 14 + len(key)
+		c.usage.queued += 14 + len(key)
 	} else {
 		o.queue(push{c: c, kind: "invalidate", keys: [][]byte{key}, pattern: prefix})
 		p = l.at(l.len() - 1)

@@ -38,8 +38,8 @@ func TestMessagesOfOneUnitAreBounded(t *testing.T) {
 	}
 	ks.RollbackTo(save)
 	s.pushes.drop(0)
-	if n := ks.Held(); n != 0 || c.queued != 0 || s.pushes.list.len() != 0 {
-		t.Errorf("undone, the unit holds %d bytes, and %d wait for the client", n, c.queued)
+	if n := ks.Held(); n != 0 || c.usage.queued != 0 || s.pushes.list.len() != 0 {
+		t.Errorf("undone, the unit holds %d bytes, and %d wait for the client", n, c.usage.queued)
 	}
 	ks.End()
 }

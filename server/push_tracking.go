@@ -37,7 +37,7 @@ func (tr *tracker) stop(c *conn) {
 	}
 	delete(tr.bcast, c)
 	for _, p := range c.Tracking.Prefixes {
-		c.names -= nameSize(len(p))
+		c.usage.names -= nameSize(len(p))
 	}
 	c.Tracking = nil
 	tr.count--
@@ -59,7 +59,7 @@ func (tr *tracker) clientTracking(x *command.Ctx) error {
 			next.Prefixes = []string{""}
 		}
 		for _, p := range next.Prefixes {
-			c.names += nameSize(len(p))
+			c.usage.names += nameSize(len(p))
 		}
 		if c.Tracking == nil {
 			tr.count++
@@ -321,7 +321,7 @@ func sortedIDs(ids map[uint64]struct{}) []uint64 {
 func (tr *tracker) invalidateAll() {
 	clear(tr.keys)
 	for _, c := range tr.clients.all {
-		if c.Tracking != nil && c.flags&asksSentinel == 0 {
+		if c.Tracking != nil && c.kind != sentinelClient {
 			tr.pushes.queue(push{c: c, kind: "flush"})
 		}
 	}

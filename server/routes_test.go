@@ -107,7 +107,7 @@ func (f failingOver) Between() {
 	s.Do(func() {
 		exists := func(key string) bool { return s.ks.DB(int(key[0])).Alive([]byte(key[1:])) }
 		stays := func(c *conn) bool {
-			return c.origin.node != 0 && (!c.portable() || c.wait.postponed() || c.wait.block != nil && slices.ContainsFunc(c.wait.block.keys, exists))
+			return c.peer.origin.node != 0 && (!c.portable() || c.wait.postponed() || c.wait.block != nil && slices.ContainsFunc(c.wait.block.keys, exists))
 		}
 		if waiting = s.waits.count; waiting > 1 || s.busy.depth > 0 || s.paused.until != 0 || slices.ContainsFunc(s.clients.all, stays) {
 			done <- errors.ErrUnsupported
@@ -121,7 +121,7 @@ func (f failingOver) Between() {
 		next, follower := c.running(1-from), c.running(2)
 		testwait.For(c.t, "the clients to reach the next leader", func() (arrived bool) {
 			next.Do(func() {
-				proxied := slices.DeleteFunc(slices.Clone(next.clients.all), func(c *conn) bool { return c.flags&relayed == 0 })
+				proxied := slices.DeleteFunc(slices.Clone(next.clients.all), func(c *conn) bool { return c.kind != relayedClient })
 				arrived = next.member.leads && next.waits.count <= waiting && len(proxied) >= follower.member.relays.Len() &&
 					!slices.ContainsFunc(proxied, func(c *conn) bool { return c.wait.postponed() || c.in.Pending() > 0 })
 			})

@@ -97,7 +97,7 @@ func (s *Server) replyLater(c *conn, x *command.Ctx, work func() ([]byte, error)
 // replaceLink closes the earlier connections of c's sender, whose messages would now be out of order.
 func (l *clients) replaceLink(c *conn) {
 	for _, old := range slices.Clone(l.all) {
-		if old.forwarded && old.flags&link != 0 && old.Name == c.Name && old != c {
+		if old.peer.forwarded && old.kind == peerLink && old.Name == c.Name && old != c {
 			l.close(old)
 		}
 	}
@@ -115,7 +115,7 @@ func (p *shardPublisher) client() *conn {
 	if p.conn == nil {
 		p.conn = p.s.newInternalClient("shard-messages", p.s.acl.defaultUser, p)
 	}
-	p.conn.queued = 0 // the limit of a subscriber does not apply
+	p.conn.usage.queued = 0 // the limit of a subscriber does not apply
 	return p.conn
 }
 
@@ -202,7 +202,7 @@ func (h *shardHost) Later(x *command.Ctx, work func() ([]byte, error)) error {
 // Accept serves a process that speaks as in cluster_proxy_handshake.go.
 func (h *shardHost) Accept(nc net.Conn) {
 	h.server().serveStream(nc, func(c *conn) bool {
-		c.flags, c.forwarded = c.flags|fromNode, true
+		c.kind, c.peer.forwarded = newPeer, true
 		h.clients.add(c)
 		return true
 	})
@@ -247,7 +247,7 @@ func (h *shardHost) Split() {
 	h.opts.Log.Info("Closing the Sentinel port: several shards own slots")
 	h.listeners.CloseSentinel()
 	for _, c := range slices.Clone(h.clients.all) {
-		if c.flags&asksSentinel != 0 {
+		if c.kind == sentinelClient {
 			h.clients.close(c)
 		}
 	}
@@ -282,8 +282,8 @@ var _ sharding.Client = (*conn)(nil)
 
 func (c *conn) Slot() int          { return c.slot }
 func (c *conn) SetSlot(slot int)   { c.slot = slot }
-func (c *conn) Forwarded() bool    { return c.forwarded }
-func (c *conn) HasParts() bool     { return c.merging.parts != nil }
+func (c *conn) Forwarded() bool    { return c.peer.forwarded }
+func (c *conn) HasParts() bool     { return c.peer.merging.parts != nil }
 func (c *conn) ReadsReplica() bool { return c.ReadOnly }
 
 func (c *conn) Queued(i int) (*command.Spec, [][]byte) {

@@ -21,7 +21,9 @@ type merging struct {
 }
 
 // Merging tells the handler which step to run.
-func (c *conn) Merging() (proto int, parts []reply.Value) { return c.merging.proto, c.merging.parts }
+func (c *conn) Merging() (proto int, parts []reply.Value) {
+	return c.peer.merging.proto, c.peer.merging.parts
+}
 
 // scatter blocks the client until the parts have arrived, and then runs its command again.
 func (s *Server) scatter(c *conn, x *command.Ctx) {
@@ -43,7 +45,7 @@ func (s *Server) scatter(c *conn, x *command.Ctx) {
 				s.waits.fail(w, errorText(err))
 			default:
 				s.waits.unblock(c)
-				c.merging.parts = parts
+				c.peer.merging.parts = parts
 				c.postpone(forTurn, args)
 			}
 		})

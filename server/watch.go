@@ -50,7 +50,7 @@ func (t *watchTable) add(c *conn, key []byte) {
 	w.Existed = c.DB.Has(key)
 	t.byKey[w.Key] = append(t.byKey[w.Key], w)
 	c.Watched = append(c.Watched, w)
-	c.names += nameSize(len(w.Key))
+	c.usage.names += nameSize(len(w.Key))
 }
 
 func (t *watchTable) unwatchCmd(x *command.Ctx) error {
@@ -75,7 +75,7 @@ func (t *watchTable) unwatch(c *conn) {
 		} else {
 			t.byKey[w.Key] = list
 		}
-		c.names -= nameSize(len(w.Key))
+		c.usage.names -= nameSize(len(w.Key))
 	}
 	c.Watched = nil
 }
