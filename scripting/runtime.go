@@ -254,12 +254,11 @@ func (r *Runtime) kill(function, force bool) error {
 	return nil
 }
 
-// Stop ends the running script at its next budget check, even if it has written. The server calls it from
-// WhileBusy when it shuts down, and drops the unit.
+// Stop ends the running script at its next budget check, and the preempted ones, and rolls back their writes.
 func (r *Runtime) Stop() {
-	r.run.killed = true
+	r.run.killed, r.run.undo = true, true
 	for _, a := range r.suspended[:r.numSuspended] {
-		a.run.killed = true
+		a.run.killed, a.run.undo = true, true
 	}
 }
 

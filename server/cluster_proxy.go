@@ -53,8 +53,8 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 	switch {
 	case p.member.leader() == nil || p.member.view.Leader == p.member.view.Self:
 		return errPark
-	case c.socket != nil && (c.s.ending.stopped || c.s.ending.leaving && p.member.handover != nil): // the process would end before the reply
-		return errPark
+	case c.socket != nil && (c.s.ending.stopped || c.s.ending.draining || c.s.ending.leaving && p.member.handover != nil):
+		return errPark // the process would end before the reply
 	case c.socket == nil && c.kind != relayedClient:
 		return p.router.moved(c, 0) // there is no socket to hand over
 	case c.peer.origin.node != 0 && c.portable():
@@ -93,7 +93,8 @@ func (c *conn) remainingInput(args [][]byte) []byte {
 // portable reports whether the connection can continue at another node: nothing that it has begun is left here, and
 // nothing is held back.
 func (c *conn) portable() bool {
-	return c.Portable() && !c.s.scripts.Debugging(c.id) && !c.isReplica() && c.flags&(hungUp|closeAfter) == 0 && !c.out.Held()
+	return c.Portable() && !c.s.scripts.Debugging(c.id) && !c.isReplica() && c.flags&(hungUp|closeAfter) == 0 &&
+		!c.inputDone && !c.out.Held()
 }
 
 // handBack returns a portable client to its relay. args is as for remainingInput.

@@ -177,8 +177,12 @@ func (l *leadership) stepDownAndStop() {
 		return // one signal may ask twice
 	}
 	l.ending.leaving = true
-	if l.member.store == nil || !l.member.leads || l.busy.depth+l.preempt.depth > 0 || len(l.member.replicas(l.member.master())) == 0 {
+	if l.env.Loading || l.busy.depth+l.preempt.depth > 0 {
 		l.ending.stopped = true
+		return
+	}
+	if l.member.store == nil || !l.member.leads || len(l.member.replicas(l.member.master())) == 0 {
+		l.ending.draining = true
 		return
 	}
 	start := time.Now()
@@ -192,6 +196,6 @@ func (l *leadership) stepDownAndStop() {
 			l.stopAt = l.clock.Uptime + redirectTime
 			return
 		}
-		l.ending.stopped = true
+		l.ending.draining = true
 	})
 }

@@ -62,7 +62,7 @@ type conn struct {
 	received    uint64 // bytes
 	confirmed   uint64 // a follower may run the commands up to this received byte
 	gaveUp      uint64 // the commands up to this received byte wait for no leader
-	inputDone   bool   // the client has closed its sending side, and waits for held replies
+	inputDone   bool   // the client has closed its sending side: see conn_end.go
 	inputPaused bool   // by paceInput
 
 	wait  waitState
@@ -70,7 +70,7 @@ type conn struct {
 	usage clientUsage
 
 	created  int64 // uptime
-	active   int64 // uptime of the last command
+	active   int64 // uptime of the last input, command or output
 	last     *command.Spec
 	slot     int          // of the running command's keys, in a cluster
 	userTime *userTime    // of user; nil until it is needed

@@ -5,7 +5,6 @@ package server
 import (
 	"io"
 
-	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
 )
@@ -144,10 +143,8 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	switch {
 	case err != nil && transport.WouldBlock(err):
 		return false
-	case n <= 0 && (err == nil || err == io.EOF) && c.awaitsOnlyCommit():
-		c.inputDone = true
-		c.flags |= closeAfter
-		c.watch()
+	case n <= 0 && (err == nil || err == io.EOF):
+		l.inputEnded(c)
 		return false
 	case n <= 0:
 		l.hangUp(c)
@@ -156,20 +153,6 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	c.received += uint64(n)
 	c.active = l.clock.Uptime
 	return true
-}
-
-// halfClosedTimeout is how long, in ms after its last command, a client that has closed its sending side can wait for a commit.
-// It looks the same as a client that has given up, and during a disk stall those must not use up maxclients.
-const halfClosedTimeout = 1000
-
-// awaitsOnlyCommit reports whether all commands of c have run, and their replies are held or just released. Redis would have sent them
-// before it saw the end of the input, so clients such as `nc -N` and ioredis expect them.
-func (c *conn) awaitsOnlyCommit() bool { return c.out.Unsent() > 0 && c.finished() }
-
-// finished reports whether an ordinary client has no command left to run, and has been reading its replies.
-func (c *conn) finished() bool {
-	return !c.inputDone && (c.in.Pending() == 0 || c.flags&closeAfter != 0) && c.class() == config.ClassNormal &&
-		c.wait.reason == notWaiting && c.flags&(isResumed|isLagging|wantWrite) == 0
 }
 
 // handleShort handles events until a command has been preempted. The nested iteration has then made the remaining events stale.

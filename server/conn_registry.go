@@ -10,7 +10,6 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/rest"
-	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/logs"
 )
@@ -123,24 +122,6 @@ func (l *clients) kill(c, me *conn) {
 	}
 }
 
-// hangUp ends the connection of a client that has gone. What it has sent before counts, even if it had to wait for others:
-// many clients write without reading the replies.
-func (l *clients) hangUp(c *conn) {
-	waits := c.awaitsThaw() || c.wait.rule().survivesClose || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.wait.postponed())
-	if c.flags&hungUp != 0 || !waits {
-		l.close(c)
-		return
-	}
-	c.flags = c.flags&^isLagging | hungUp | wantWrite // nothing is sent any more
-	c.Replies |= session.RepliesOff
-	if c.socket != nil {
-		c.socket.Unwatch() // it would be ready for ever
-		c.drain()
-	}
-	c.out.Discard()
-	l.resumeLater(c)
-}
-
 // logEvent logs the everyday events of a client.
 func (l *clients) logEvent(what string, c *conn) {
 	l.log.Log(context.Background(), logs.Verbose, what, "client", c)
@@ -242,11 +223,7 @@ func (l *clients) cron() {
 		l.cronLast = (l.cronLast + 1) % len(l.all)
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
-		listens := c.wait.rule().survivesTimeout || c.flags&isPreempted != 0 || c.kind == peerLink || c.kind == internalClient ||
-			c.Monitoring || c.Subs.Count() > 0 || c.isReplica()
-		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens || c.inputDone && idle > halfClosedTimeout {
-			l.logEvent("closing idle client", c)
-			l.close(c)
+		if l.endIfIdle(c, idle); c.flags&closed != 0 {
 			continue
 		}
 		if idle > 2000 {

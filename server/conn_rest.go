@@ -269,13 +269,17 @@ func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte,
 			s.clients.resumeLater(c)
 		}
 	})
-	for cancelled := ctx.Done(); ; cancelled = nil {
+	for cancelled, ended := ctx.Done(), client.HalfClosed; ; {
 		select {
 		case <-r.done:
 			return r.user, r.valid
 		case <-s.rest.closed:
 			return "", false
+		case <-ended:
+			ended = nil
+			s.inbox.post(func() { s.clients.inputEnded(r.conn) })
 		case <-cancelled:
+			cancelled = nil
 			s.inbox.post(func() { s.clients.close(r.conn) })
 		}
 	}

@@ -5,6 +5,7 @@ package server
 import (
 	"net"
 
+	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/internal/transport"
 )
@@ -73,21 +74,21 @@ func (c *conn) stream() *transport.Stream { return c.transport.(*transport.Strea
 func (s *Server) arrived(a arrival) {
 	switch c := a.c; {
 	case c.flags&closed != 0:
-	case a.endsEarly():
-		s.inbox.late = append(s.inbox.late, a)
-	case a.data == nil && c.peer.origin.node != 0 && !c.executing() && c.finished():
-		c.inputDone, c.flags = true, c.flags|closeAfter
-		s.clients.wrote(c)
-	case a.data == nil:
+	case a.data == nil && c.peer.origin.node == 0: // only a relay can half-close
 		s.clients.hangUp(c)
 	case c.executing(): // the buffer still has the script's arguments
 		s.inbox.late = append(s.inbox.late, a)
+	case a.data == nil:
+		s.clients.inputEnded(c)
 	default:
 		stream := c.stream()
 		stream.Take(a.data)
 		s.clients.received(c, len(a.data), nil)
 		c.in.Feed(a.data)
 		s.process(c)
+		if c.request != nil && c.flags&closed == 0 && rest.HalfClosed(c.in.Rest()) {
+			s.clients.inputEnded(c)
+		}
 		if c.flags&closed == 0 {
 			stream.Continue()
 		}

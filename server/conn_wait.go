@@ -16,31 +16,41 @@ const (
 	forTask // another goroutine or node makes its reply
 
 	// The command is postponed. continueClient runs it from its start, and may do so early: it then waits again.
-	forPause     // CLIENT PAUSE, a leadership transfer or a checkpoint (pause.go)
-	forLeader    // there is none, or the slot is moving (cluster_redirect.go)
-	forReadIndex // a follower asks how far the log is committed (cluster_reads.go)
-	forStandIns  // a follower asks about its proxied clients (cluster_local.go)
-	forOwnCommit // the client's earlier writes (cluster_flow.go)
-	forBacklog   // the followers are behind (cluster_flow.go)
-	forScript    // a preempted one has its keys (sched_preempt.go)
-	forBatch     // it cannot be preempted until the open commit batch is submitted
-	forTurn      // only for the scheduler
+	forPause      // CLIENT PAUSE or a leadership transfer (pause.go)
+	forCheckpoint // writes are frozen (slowdisk.go)
+	forLeader     // there is none, or the slot is moving (cluster_redirect.go)
+	forReadIndex  // a follower asks how far the log is committed (cluster_reads.go)
+	forStandIns   // a follower asks about its proxied clients (cluster_local.go)
+	forOwnCommit  // the client's earlier writes (cluster_flow.go)
+	forBacklog    // the followers are behind (cluster_flow.go)
+	forScript     // a preempted one has its keys (sched_preempt.go)
+	forBatch      // it cannot be preempted until the open commit batch is submitted
+	forTurn       // only for the scheduler
 
 	waitReasons
 )
 
-// A waitRule says what happens to a waiting command when its connection or its server's role ends.
+// A waitRule says what each ending does to a waiting command. The idle timeout ends no wait.
 type waitRule struct {
-	survivesClose    bool // it still runs after the client has gone
-	survivesTimeout  bool // the client does not count as idle
+	survivesClose    bool // it still runs after a close or a half close. Otherwise it could take an element, or run after its retry
+	keepsHalfClosed  bool // halfClosedTimeout does not apply, because the wait has its own bound
+	delaysShutdown   bool // within shutdown-timeout, because it may have taken effect. Otherwise it runs in the last turn, or never
 	survivesStepDown bool // it continues on this node. Otherwise it starts again at the next leader
 }
 
 var waitRules = [waitReasons]waitRule{
-	forKey:       {survivesTimeout: true},
-	forTask:      {survivesTimeout: true, survivesStepDown: true},
-	forOwnCommit: {survivesClose: true},
-	forBacklog:   {survivesClose: true},
+	forKey:        {},
+	forTask:       {survivesClose: true, delaysShutdown: true, survivesStepDown: true},
+	forPause:      {},
+	forCheckpoint: {survivesClose: true},
+	forLeader:     {},
+	forReadIndex:  {survivesClose: true},
+	forStandIns:   {survivesClose: true},
+	forOwnCommit:  {survivesClose: true},
+	forBacklog:    {survivesClose: true},
+	forScript:     {survivesClose: true, keepsHalfClosed: true},
+	forBatch:      {survivesClose: true, keepsHalfClosed: true},
+	forTurn:       {survivesClose: true, keepsHalfClosed: true},
 }
 
 // waitState is the command that a client has sent and that cannot finish now.

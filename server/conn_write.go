@@ -62,13 +62,20 @@ func (l *clients) transmit(c *conn) bool {
 			l.hangUp(c)
 			return false
 		}
-		c.out.Sent(n)
+		c.sent(n)
 		if n < len(ready) || c.transport.Blocked() {
 			c.flags |= wantWrite
 			c.watch()
 		}
 	}
 	return true
+}
+
+// sent records that the transport has taken n bytes. A replica shows only by its input that it is alive.
+func (c *conn) sent(n int) {
+	if c.out.Sent(n); n > 0 && c.replica == nil {
+		c.active = c.s.clock.Uptime
+	}
 }
 
 // sendMany sends the output of many connections with one system call. flush then handles what is left: errors, full sockets, and
@@ -87,7 +94,7 @@ func (l *clients) sendMany(list []*conn) {
 		}
 	}
 	for i, n := range l.sockets.SendQueued() {
-		batch[i].out.Sent(n)
+		batch[i].sent(n)
 	}
 	clear(batch)
 	l.sending = batch

@@ -83,6 +83,9 @@ func (s *Server) process(c *conn) {
 		if c.inputPaused || c.flags&isResumed != 0 || c.wait.postponed() {
 			s.clients.paceInput(c)
 		}
+		if c.inputDone || c.flags&hungUp != 0 {
+			s.clients.windDown(c)
+		}
 	}
 }
 
@@ -131,7 +134,7 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	case s.refusedOrRouted(c, x):
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
-		c.postpone(forPause, args)
+		c.postpone(s.paused.reason(), args)
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
 		c.Tx.Queue(x.Spec, cloneArgs(args))
@@ -417,11 +420,4 @@ func (s *Server) continueClient(c *conn) {
 		s.delays.Resume(&c.delays, s.env.Nanotime())
 	}
 	s.process(c)
-	if c.flags&(hungUp|closed) == hungUp {
-		c.out.Discard()
-		if c.flags&(isResumed|isLagging) == 0 && !c.awaitsThaw() {
-			s.clients.close(c)
-		}
-		s.clients.caughtUp(c)
-	}
 }

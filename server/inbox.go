@@ -123,13 +123,7 @@ func (in *inbox) hasArrivals() bool {
 	return len(in.arrivals) > 0 || in.next < len(in.taken)
 }
 
-func (a arrival) due() bool { return !a.c.executing() && !a.endsEarly() }
-
-// endsEarly reports whether a proxied client has closed its sending side while the rest of its pipeline waits for other clients' turns.
-// It must still get those replies.
-func (a arrival) endsEarly() bool {
-	return a.data == nil && a.c.peer.origin.node != 0 && a.c.flags&isResumed != 0
-}
+func (a arrival) due() bool { return !a.c.executing() }
 
 func (in *inbox) retryLate() {
 	in.late = slices.DeleteFunc(in.late, func(a arrival) bool {

@@ -88,8 +88,13 @@ func (p *pauser) thaw() {
 	p.resume()
 }
 
-// awaitsThaw reports whether c has a command that a freeze may have stopped.
-func (c *conn) awaitsThaw() bool { return c.wait.postponed() && c.s.paused.freezes > 0 }
+// reason returns what a command waits for during the present pause.
+func (p *pauser) reason() waitReason {
+	if p.freezes > 0 {
+		return forCheckpoint
+	}
+	return forPause
+}
 
 func (p *pauser) apply() {
 	p.paused = p.asked

@@ -31,6 +31,7 @@ func (s *Server) declarePhases() []phase {
 		s.waits.retryPhase(),
 		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
 		{in: running, step: s.stopIfAsked},
+		{in: always, step: s.drain, deadline: func() int64 { return s.dueSoon(false, s.ending.draining) }},
 		{in: running, step: s.housekeeping.run, deadline: func() int64 { return s.housekeeping.next }, close: func() { s.gc.Close() }},
 		{in: nested, step: s.refuseOverdue},
 		{in: running, step: s.sched.resume, deadline: s.resumeDeadline},

@@ -393,7 +393,7 @@ func (s *Server) Serve() error {
 	if err == nil {
 		s.opts.Log.Info("Stopped", "uptime", time.Duration(s.clock.Uptime-s.started)*time.Millisecond)
 	}
-	if err == ErrReload && s.ending.quit.Load() != nil { // it was asked to end meanwhile
+	if err == ErrReload && (s.ending.leaving || s.ending.quit.Load() != nil) { // it was asked to end meanwhile
 		return nil
 	}
 	return err
@@ -410,6 +410,7 @@ func (s *Server) Start() {
 
 // Close stops a started server and returns when everything acknowledged is durable.
 func (s *Server) Close() {
+	s.ending.closed.Store(true)
 	s.stop("Close was called")
 	<-s.ending.done
 }

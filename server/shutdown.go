@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -12,6 +13,9 @@ import (
 type ending struct {
 	quit      atomic.Pointer[string] // why another goroutine asks the loop to end
 	leaving   bool                   // the server is to end, once another node leads
+	draining  bool                   // it only waits for replies from other nodes
+	deadline  int64                  // Nanotime from which on nothing delays it; 0: not set
+	closed    atomic.Bool            // by Close, which waits for no script
 	stopped   bool
 	save      bool // bring dbfilename up to date before the store closes
 	err       error
@@ -52,6 +56,7 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 		}
 	}
 	s.ending.save = !seen["save"] && !seen["nosave"] && s.saving.savesAtExit()
+	s.limitShutdown(seen["now"])
 	s.opts.Log.Info("Shutting down: SHUTDOWN was called", "client", s.running.client)
 	s.leadership.stepDownAndStop()
 	return nil
@@ -59,9 +64,53 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 
 // stopRequested acts on a signal or on Close.
 func (s *Server) stopRequested() {
+	first := s.ending.deadline == 0
+	if s.limitShutdown(false); s.awaitsScripts() {
+		if first {
+			s.opts.Log.Info("the shutdown waits for a script: SHUTDOWN NOSAVE stops it", "shutdown-timeout", s.config.ShutdownTimeout)
+		}
+		return
+	}
 	s.opts.Log.Info("Shutting down: " + *s.ending.quit.Swap(nil))
 	s.ending.save = s.saving.savesAtExit()
 	s.leadership.stepDownAndStop()
+}
+
+// limitShutdown starts shutdown-timeout, or ends it now.
+func (s *Server) limitShutdown(now bool) {
+	if now {
+		s.ending.deadline = -1
+	} else if s.ending.deadline == 0 {
+		s.ending.deadline = s.env.Nanotime() + int64(s.config.ShutdownTimeout)*1e9
+	}
+}
+
+// awaitsScripts reports whether the shutdown cannot begin yet. A Raft leader stops the scripts that are out of time, and waits for that,
+// because it cannot transfer its leadership from inside one.
+func (s *Server) awaitsScripts() bool {
+	switch {
+	case s.busy.depth+s.preempt.depth == 0 || s.busy.console != nil:
+		return false
+	case !s.ending.closed.Load() && s.env.Nanotime() < s.ending.deadline:
+		return true
+	case s.busy.depth == 0 && s.member.inCluster() && s.member.leads:
+		s.scripts.Stop()
+		return true
+	}
+	return false
+}
+
+// drain stops the server once the commands that other nodes or goroutines run for its clients have their replies.
+func (s *Server) drain() {
+	if !s.ending.draining {
+		return
+	}
+	relays, requests := s.member.relays.Drain(), s.rest.gateway == nil || s.rest.gateway.Drain()
+	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown })
+	scripts := s.busy.depth+s.preempt.depth > 0 && !s.ending.closed.Load()
+	if relays && requests && !tasks && !scripts || s.env.Nanotime() >= s.ending.deadline {
+		s.ending.stopped = true
+	}
 }
 
 // savesAtExit reports whether a shutdown writes dbfilename. As in Redis it does so if there are save points.

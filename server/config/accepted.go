@@ -170,7 +170,6 @@ func shutdown() []Parameter {
 	return []Parameter{
 		{Name: "shutdown-on-sigint", Default: "default", Value: Flags{new(string), flags}},
 		{Name: "shutdown-on-sigterm", Default: "default", Value: Flags{new(string), flags}},
-		{Name: "shutdown-timeout", Default: "10", Value: Int{To: new(int), Max: maxInt32}},
 	}
 }
 

@@ -55,6 +55,7 @@ type Values struct {
 	TriggerMaxRuntime                int // ms
 	TriggerLetterMemory              int // bytes
 	ScriptMaxMemory, ScriptMaxSource int
+	ShutdownTimeout                  int // s
 	ScriptDebugTimeout               int // s
 	ScriptRollback, MultiRollback    bool
 	ScriptErrorsMaxLen               int

@@ -82,7 +82,7 @@ func rooms() []room {
 			"golang.org/x/sys/unix"}},
 		{"server/internal/simulation", []string{"cluster", "engine", "replica", "server", "server/internal/transport", "server/logs",
 			"server/poll", "go.etcd.io/raft/v3/raftpb", "google.golang.org/protobuf/proto"}},
-		{"server/internal/rest", []string{"internal/base/fair", "internal/base/redial"}},
+		{"server/internal/rest", []string{"internal/base/fair", "internal/base/redial", "server/resp"}},
 		{"server/internal/rdbfile", []string{"engine/...", "internal/base/files", "persistence"}},
 		{"server/internal/sharding", []string{"cluster", "command", "engine", "internal/base/clock", "internal/base/namedrow",
 			"internal/base/slots", "internal/base/storeformat", "internal/datatype/search", "internal/feature/disclose",

@@ -44,7 +44,8 @@ type Set[T any] struct {
 	// CatchUp calls done when this node has applied what the leader has committed, or has given that up.
 	CatchUp func(done func(ok bool))
 
-	sockets atomic.Int64
+	sockets  atomic.Int64
+	draining atomic.Bool
 
 	mu      sync.Mutex
 	open    map[*Relay[T]]struct{}
@@ -314,8 +315,8 @@ func (r *Relay[T]) readAhead(input []byte) (stop func() (all []byte, left bool))
 	}()
 	return func() ([]byte, bool) {
 		r.interruptRead()
-		defer r.client.SetReadDeadline(time.Time{})
 		gone := <-left
+		_ = r.resumeRead() // the next read fails too
 		return all.Bytes(), gone
 	}
 }
@@ -342,7 +343,7 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next
 	if err == nil {
 		err = copyBytes(toLeader, r.client)
 	}
-	handedBack := errors.Is(err, os.ErrDeadlineExceeded)
+	handedBack := errors.Is(err, os.ErrDeadlineExceeded)                                // or it drains
 	if c, ok := leader.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element
 		var late <-chan time.Time
 		if !handedBack {
@@ -357,7 +358,7 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next
 	if !handedBack {
 		r.socket.Close() // the other goroutine may be waiting for the client
 	}
-	if <-replies; !handedBack || r.client.SetReadDeadline(time.Time{}) != nil {
+	if <-replies; !handedBack || r.resumeRead() != nil {
 		return nil
 	}
 	return next

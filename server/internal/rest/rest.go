@@ -52,6 +52,8 @@ type Gateway struct {
 	listeners []net.Listener
 	chunks    sync.Pool // for reading bodies
 	closing   atomic.Bool
+	draining  chan struct{} // closed when closing is set
+	forwarded atomic.Int64  // requests that wait for another node
 	traffic   traffic
 
 	connections               connections
@@ -67,6 +69,7 @@ func Listen(o Options) (*Gateway, error) {
 	g.tokens.checks = make(chan struct{}, 2*g.connections.limit)
 	g.http = http.Server{Handler: g, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ConnContext: g.connections.accept, ConnState: g.connections.track, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug)}
+	g.draining = make(chan struct{})
 	g.chunks.New = func() any { return new([smallBuffer / 2]byte) }
 	if len(o.Bind) == 0 {
 		return nil, errors.New("rest-bind names no address")
@@ -99,7 +102,7 @@ func Listen(o Options) (*Gateway, error) {
 
 // Close frees the port, and gives the responses that are in flight a moment.
 func (g *Gateway) Close() {
-	g.closing.Store(true)
+	g.Drain()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if g.http.Shutdown(ctx) != nil {
@@ -148,7 +151,8 @@ func (g *Gateway) overLimit(status int, parameter string, limit int) error {
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.total.Add(1)
 	x := &exchange{g: g, w: w, r: r, control: http.NewResponseController(w), client: Client{Queued: Plain}, user: anonymous, began: time.Now()}
-	x.ctx, x.cancel = context.WithCancelCause(r.Context())
+	x.ctx, x.cancel = context.WithCancelCause(context.WithoutCancel(r.Context()))
+	x.client.HalfClosed = r.Context().Done()
 	x.body, x.replies = x.newBuffer(), x.newBuffer()
 	x.answer()
 	if x.uploading() {
@@ -172,6 +176,7 @@ type exchange struct {
 
 	user     string
 	began    time.Time
+	started  time.Time // when its commands were complete
 	place    fair.Claim[*exchange]
 	overtime *time.Timer // ends it after it has lost its place
 

@@ -39,6 +39,8 @@ const Handshake = "REST"
 type Client struct {
 	Token, Addr, LocalAddr string
 	Queued                 int // the number of commands between MULTI and EXEC, Plain, Subscribe or Single
+
+	HalfClosed <-chan struct{} // closed when its input ends; nil on another node
 }
 
 // Values of Client.Queued for requests that are no transaction.
@@ -78,9 +80,13 @@ const (
 func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop func()) {
 	var hello commands
 	hello.add(Handshake, x.client.Token, x.client.Addr, x.client.LocalAddr, strconv.Itoa(x.client.Queued))
+	passes := x.endpoint != subscription
 	go func() {
 		all := net.Buffers{hello.resp, body}
 		_, _ = all.WriteTo(nc) // the reader notices
+		if passes {
+			x.passHalfClose(ctx, nc)
+		}
 	}()
 	abort := func() {
 		if c, ok := nc.(interface{ Abort() }); ok { // so that an abandoned write cannot overtake its retry
@@ -98,27 +104,39 @@ func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop 
 
 // send runs commands at a shard, and adds to x.replies. It returns an error if it has sent nothing.
 func (x *exchange) send(shard int, commands []byte) error {
-	ctx := x.ctx
 	if shard != here {
-		dialing, cancel := context.WithTimeout(ctx, searchTime)
-		nc, err := x.g.Node.Dial(dialing, shard)
-		if cancel(); err != nil {
+		if sent, err := x.forward(shard, commands); sent || err != nil {
 			return err
 		}
-		if nc != nil {
-			defer x.connect(ctx, nc, commands)()
-			_, _ = io.CopyBuffer(&x.replies, struct{ io.Reader }{nc}, make([]byte, 4<<10)) // run finds what is missing
-			x.g.Barrier.await(ctx, commands)
-			return nil
-		}
 	}
-	x.g.Node.Run(ctx, x.client, commands, &x.replies)
+	x.g.Node.Run(x.ctx, x.client, commands, &x.replies)
 	return nil
+}
+
+// forward is send, if another node leads the shard.
+func (x *exchange) forward(shard int, commands []byte) (sent bool, err error) {
+	x.g.forwarded.Add(1)
+	defer x.g.forwarded.Add(-1)
+	if x.g.closing.Load() || x.abandoned() {
+		return false, net.ErrClosed
+	}
+	ctx, stop := x.untilAbandoned()
+	defer stop()
+	dialing, cancel := context.WithTimeout(ctx, searchTime)
+	nc, err := x.g.Node.Dial(dialing, shard)
+	if cancel(); err != nil || nc == nil {
+		return false, err
+	}
+	defer x.connect(ctx, nc, commands)()
+	_, _ = io.CopyBuffer(&x.replies, struct{ io.Reader }{nc}, make([]byte, 4<<10)) // run finds what is missing
+	x.g.Barrier.await(ctx, commands)
+	return true, nil
 }
 
 // run leaves one reply for each command in x.replies, or that of EXEC for a transaction. An error is that of the whole request.
 func (x *exchange) run(list *commands) error {
 	total, out := len(list.ends), &x.replies
+	x.started = time.Now()
 	if total == 0 {
 		return x.authenticate()
 	}
@@ -172,7 +190,7 @@ func (x *exchange) run(list *commands) error {
 			return x.fill(total-done, end-done, textUnknown)
 		case stuck.IsZero():
 			stuck = time.Now()
-		case time.Since(stuck) > searchTime, x.g.closing.Load(), retry != 0 && !retry.Wait(x.ctx):
+		case time.Since(stuck) > searchTime, x.g.closing.Load(), x.abandoned(), retry != 0 && !retry.Wait(x.ctx):
 			return x.fill(total-done, 1, textNoNode)
 		default:
 			retry = max(retry, 1) // two redirects are normal: to a shard, and to its new leader

@@ -36,6 +36,7 @@ func (x *exchange) subscribe(args []string) error {
 	x.client.Queued = Subscribe
 	ctx, s := x.ctx, &stream{exchange: x}
 	defer s.end()
+	defer context.AfterFunc(x.r.Context(), func() { x.cancel(nil) })()
 	var retry redial.Backoff
 	for shard, stuck := here, time.Now(); ; {
 		last, served := s.listen(ctx, shard, list.resp)
@@ -105,7 +106,10 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 			if bytes.HasSuffix(words[0], []byte("unsubscribe")) { // the keys of a live query have moved
 				return nil, served
 			}
-			s.event(words...)
+			if s.event(words...); s.r.Method == http.MethodHead { // the header is the whole response
+				s.cancel(nil)
+				return nil, true
+			}
 			buf, served = rest, true
 		}
 		if err != nil {
