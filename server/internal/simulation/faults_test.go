@@ -32,9 +32,13 @@ var faults = []fault{
 	{"loss of its input", func(w *world, _ *rand.Rand, i int) func() {
 		return all(w.net.cut((i+1)%machines, i), w.net.cut((i+2)%machines, i))
 	}},
+	{"loss of its output", func(w *world, _ *rand.Rand, i int) func() {
+		return all(w.net.cut(i, (i+1)%machines), w.net.cut(i, (i+2)%machines))
+	}},
 	{"loss of one link", func(w *world, r *rand.Rand, i int) func() { return w.net.cut(i, (i+1+r.IntN(2))%machines) }},
 	{"slow link", (*world).slowLink},
 	{"stalled loop", (*world).stall},
+	{"stalled disk", (*world).stallDisk},
 	{"kill", func(w *world, r *rand.Rand, i int) func() {
 		return w.restart(i, func(p *process) { p.kill(50 * r.IntN(3)) })
 	}},

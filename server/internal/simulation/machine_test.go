@@ -181,9 +181,9 @@ func (s reloadingStore) Follow(w engine.RowWriter) (rest bool, err error) {
 }
 
 func (p *process) open() (*replica.Node, error) {
-	joins := p.world.forming
+	joins, disk := p.world.forming, smallDisk{stallingDisk{p.disk, p}}
 	node, err := replica.OpenDirectory(
-		replica.Directory{Path: dataDir, FS: smallDisk{p.disk}, Self: member(p.index), Founder: joins && p.index == 0, Member: !joins},
+		replica.Directory{Path: dataDir, FS: disk, Self: member(p.index), Founder: joins && p.index == 0, Member: !joins},
 		replica.Options{Cluster: "5f3759df-0000-4000-8000-000000000000", Transport: p, Events: p.log, Fatal: func(line string) { panic(line) }})
 	p.world.net.mu.Lock()
 	defer p.world.net.mu.Unlock()

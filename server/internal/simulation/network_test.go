@@ -42,6 +42,7 @@ type segment struct {
 	at         time.Time
 	data       []byte
 	fin, reset bool
+	half       bool // the sender still reads
 }
 
 // An endpoint is one end of a connection. It implements net.Conn.
@@ -59,6 +60,7 @@ type endpoint struct {
 	unread  int // bytes of flying and input
 
 	ended, reset, closed bool
+	halfClosed           bool // by the peer
 	onReset              func()
 	deadlines            [2]deadline // for reading and writing
 }
@@ -148,6 +150,7 @@ func (e *endpoint) deliver() {
 	for ; len(e.flying) > 0 && !e.flying[0].at.After(time.Now()); e.flying = e.flying[1:] {
 		s := e.flying[0]
 		e.input, e.ended = append(e.input, s.data...), e.ended || s.fin
+		e.halfClosed = e.halfClosed || s.half
 		if s.reset {
 			e.fail()
 		}
@@ -174,7 +177,9 @@ func (e *endpoint) end(last segment) {
 	}
 }
 
-func (e *endpoint) readable() bool { return len(e.input) > 0 || e.ended || e.reset || e.closed }
+func (e *endpoint) readable() bool {
+	return len(e.input) > 0 || e.ended || e.halfClosed || e.reset || e.closed
+}
 
 func (e *endpoint) writable() bool {
 	return e.peer.unread < e.net.window || e.ended || e.reset || e.closed
@@ -193,7 +198,7 @@ func (e *endpoint) read(p []byte) (int, error) {
 			e.peer.signal()
 		}
 		return n, nil
-	case e.ended:
+	case e.ended, e.halfClosed:
 		return 0, io.EOF
 	}
 	return 0, syscall.EAGAIN
@@ -246,6 +251,12 @@ func (e *endpoint) Close() error {
 	defer e.net.mu.Unlock()
 	e.end(segment{fin: true})
 	return nil
+}
+
+func (e *endpoint) halfClose() {
+	e.net.mu.Lock()
+	defer e.net.mu.Unlock()
+	e.peer.post(segment{half: true})
 }
 
 func (e *endpoint) setDeadline(d *deadline, at time.Time) error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 type program struct {
@@ -27,6 +28,8 @@ var programs = []program{
 	{name: "pipeline", step: pushPipeline, portable: true},
 	{name: "transfer", step: transfer},
 	{name: "silent", step: pushSilently},
+	{name: "half-closer", step: pushAndHalfClose},
+	{name: "overlapper", step: pushAndReadOlder, portable: true},
 	{name: "ids", step: takeID, portable: true},
 	{name: "lock", step: takeLock, portable: true},
 	{name: "retrier", step: pushWithCallID, portable: true},
@@ -165,6 +168,50 @@ func pushSilently(c *client, _ bool) {
 		return
 	}
 	c.record(c.ledger, id, entry{outcome: ran})
+}
+
+// pushAndHalfClose ends its input as `nc -N` does.
+func pushAndHalfClose(c *client, _ bool) {
+	defer c.close()
+	var commands [][]string
+	for range 1 + c.IntN(4) {
+		commands = append(commands, []string{"RPUSH", "ledger", c.newID()})
+	}
+	c.send(commands...)
+	c.conn.halfClose()
+	got := c.receive(len(commands))
+	for i, command := range commands {
+		c.recordPush(command[2], got, i)
+	}
+	if len(got) == len(commands) {
+		c.reach("replies after a half close")
+		c.receive(1) // the server closes
+	}
+}
+
+func (c *client) recordPush(id string, got []reply.Value, i int) {
+	e := entry{outcome: c.outcome(got, i, ":")}
+	if e.outcome == ran {
+		e.position = number(got[i])
+	}
+	c.record(c.ledger, id, e)
+}
+
+// pushAndReadOlder follows a write with a read of one that is also pending, but older. A fault may let only that one commit.
+func pushAndReadOlder(c *client, _ bool) {
+	other := c.newClient(c.name+"'s peer", c.Uint64())
+	defer other.close()
+	other.connect()
+	c.trickles = false
+	for commit, n := time.Millisecond, 0; n < 8 && c.conn != nil && other.conn != nil; n++ {
+		id := c.newID()
+		other.send([]string{"SET", "older:" + c.name, id})
+		sleep(about(c.Rand, commit/2))
+		began := time.Now()
+		c.recordPush(id, c.do([]string{"RPUSH", "ledger", id}, []string{"GET", "older:" + c.name}), 0)
+		commit = min(time.Since(began), 50*time.Millisecond)
+		other.receive(1)
+	}
 }
 
 func takeID(c *client, _ bool) {

@@ -52,6 +52,7 @@ type world struct {
 	stopping   atomic.Bool
 	announcers atomic.Int32 // that have not stopped
 	failed     atomic.Bool
+	diskStalls [machines]atomic.Int32 // in progress
 
 	mu            sync.Mutex
 	history       []event
@@ -386,12 +387,14 @@ func simulate(t *testing.T, only focus, more func(done int) bool) map[string]int
 
 func upTo(count int) func(int) bool { return func(done int) bool { return done < count } }
 
-func TestFewSeeds(t *testing.T) { simulate(t, focus{}, upTo(3)) }
+func TestFewSeeds(t *testing.T) { simulate(t, focus{}, upTo(20)) }
 
 func TestSimulateWithFocus(t *testing.T) {
 	for name, only := range map[string]focus{
 		"outage":   {"transfer pipeline", "loss of the majority"},
 		"discard":  {"silent ids", "isolation, planned failover"},
+		"older":    {"overlapper", "loss of its output"},
+		"endings":  {"half-closer pipeline", "stalled disk, clean stop"},
 		"lease":    {"prober", "isolation, planned failover"},
 		"modes":    {"debugger subscriber session", "isolation, planned failover"},
 		"no-write": {"idle", "loss of the majority"},
@@ -408,7 +411,8 @@ func TestSimulate(t *testing.T) {
 		t.Logf("%8d %s", reached[state], state)
 	}
 	t.Logf("%.0f changes of leader a minute", float64(reached[changeOfLeader])/time.Since(began).Minutes())
-	rare := []string{"repair", "refusal in a transaction", "end of a connection in a transaction", "repeated call", "end of a subscription"}
+	rare := []string{"repair", "refusal in a transaction", "end of a connection in a transaction", "repeated call", "end of a subscription",
+		"replies after a half close", "stalled sync"}
 	for _, f := range faults {
 		rare = append(rare, f.name)
 	}
