@@ -179,7 +179,7 @@ func (p *peers) updateStandIns(described []reply.Value) {
 			case name == "flags":
 				c.proxied.flags = value
 			case name == "user":
-				c.User = p.acl.users[value]
+				c.User = p.acl.Users[value]
 			case name == "idle":
 				c.active = p.clock.Uptime - int64(n)*1000
 			case name == "db" && n >= 0 && n < p.ks.Databases():

@@ -105,7 +105,7 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 // c.remote stays the address of the other node, unless the client came from a third machine: a client on the other node's
 // machine must not pass for one on this machine.
 func (p *peers) introduce(c *conn, args [][]byte) bool {
-	if !c.Restore(args, p.acl.users, p.ks) {
+	if !c.Restore(args, p.acl.Users, p.ks) {
 		return false
 	}
 	if version, ok := strings.CutPrefix(string(args[3]), partProtocol); ok {

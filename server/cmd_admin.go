@@ -13,7 +13,7 @@ func (s *Server) administration() []command.Spec {
 	const admin = command.Admin | command.NoScript
 	const read = command.Loading | command.Stale
 	return command.Family(command.GroupServer, []command.Spec{
-		s.acl.spec(),
+		s.acl.Spec(),
 		s.debugging.spec(),
 		{Name: "backup", Arity: -2, Since: "extension", Do: s.backup,
 			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal | command.NodeLocal,

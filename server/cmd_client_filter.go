@@ -108,7 +108,7 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 		class, err := parseClass(value)
 		return func(c *conn) bool { return c.class() == class }, err
 	case "user":
-		user := cc.acl.users[text]
+		user := cc.acl.Users[text]
 		if user == nil {
 			return nil, command.Error("ERR No such user '" + text + "'")
 		}

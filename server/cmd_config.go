@@ -123,7 +123,7 @@ func (cc *configCommands) set(x *command.Ctx) error {
 			return err
 		}
 	}
-	user, certificates := cc.acl.defaultUser.Clone(), cc.tls.active.Loaded()
+	user, certificates := cc.acl.DefaultUser.Clone(), cc.tls.active.Loaded()
 	for i, c := range changes {
 		if err := c.Apply(); err != nil {
 			restore(changes)
@@ -131,14 +131,14 @@ func (cc *configCommands) set(x *command.Ctx) error {
 				done.Apply()
 			}
 			// Apply may have given the user the old requirepass only, without the passwords of ACL SETUSER.
-			cc.acl.users.Put(user)
+			cc.acl.Users.Put(user)
 			// It may also have read certificate files that are others now.
 			cc.tls.active.Set(certificates)
 			return errNotSet(c.givenName, err)
 		}
 	}
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Name == "requirepass" }) {
-		cc.acl.touchUser("default") // a password outlives a restart, however it was set
+		cc.acl.TouchUser("default") // a password outlives a restart, however it was set
 	}
 	for _, c := range changes {
 		cc.indexes.UpdateOverride(c.Name, c.Value.String())
@@ -189,7 +189,7 @@ func (cc *configCommands) changes(x *command.Ctx) ([]change, error) {
 			return nil, errNotSet(name, config.Error("can't set immutable config"))
 		case p.Mode == config.Protected && !allowsProtected(x.Client, cc.config.EnableProtected):
 			return nil, errNotSet(name, config.Error("can't set protected config"))
-		case p.Name == "requirepass" && cc.member.sharesUsers() && cc.acl.inFile["default"]:
+		case p.Name == "requirepass" && cc.member.sharesUsers() && cc.acl.InFile["default"]:
 			return nil, errNotSet(name, config.Error("a file defines the default user: change the password there, on every node"))
 		case slices.ContainsFunc(list, func(c change) bool { return c.givenName == name }):
 			return nil, errNotSet(name, config.Error("duplicate parameter"))

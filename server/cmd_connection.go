@@ -110,7 +110,7 @@ func (ac *accounts) auth(x *command.Ctx) error {
 	c, name, password := x.Client.(*conn), "default", x.Args[len(x.Args)-1]
 	if len(x.Args) == 3 {
 		name = string(x.Args[1])
-	} else if ac.defaultUser.NoPass() {
+	} else if ac.DefaultUser.NoPass() {
 		return ac.loginError(c, "ERR AUTH <password> called without any password configured for the default user. "+
 			"Are you sure your configuration is correct?")
 	}
@@ -125,13 +125,13 @@ const errWrongPass command.Error = "WRONGPASS invalid username-password pair or 
 
 // authenticate makes name the client's user if the password is one of the user's.
 func (ac *accounts) authenticate(c *conn, name string, password []byte, mode command.Mode) error {
-	u := ac.users[name]
+	u := ac.Users[name]
 	if u == nil || !u.Accepts(password) {
 		ac.logRefusal(c, mode, acl.Auth, "AUTH", name)
 		return ac.loginError(c, errWrongPass)
 	}
 	c.setUser(u, true)
-	if ac.env.Loading {
+	if ac.Env.Loading {
 		c.Password, c.MustLogIn = string(password), false
 	}
 	return nil
@@ -139,7 +139,7 @@ func (ac *accounts) authenticate(c *conn, name string, password []byte, mode com
 
 // loginError returns err, or LOADING while a node has not loaded its cluster's users: the same login may succeed then.
 func (ac *accounts) loginError(c *conn, err command.Error) error {
-	if ac.env.Loading && ac.member.inCluster() {
+	if ac.Env.Loading && ac.member.inCluster() {
 		c.MustLogIn = true
 		return command.ErrLoading
 	}

@@ -181,7 +181,7 @@ func (h *hub) spublishCmd(x *command.Ctx) error {
 func (h *hub) channelsCmd(i int) command.Handler {
 	return func(x *command.Ctx) error {
 		if len(x.Args) > 3 {
-			return wrongSubcommand(x)
+			return command.SubcommandSyntax(x)
 		}
 		mark, n := x.Reply.DeferArray(), 0
 		for _, name := range sortedNames(h.space(i).all) {
@@ -201,7 +201,7 @@ func (h *hub) channelsCmd(i int) command.Handler {
 func (h *hub) liveCmd(x *command.Ctx) error {
 	c, ok := x.Client.(*conn)
 	if !ok || h.live == nil {
-		return wrongSubcommand(x)
+		return command.SubcommandSyntax(x)
 	}
 	if !h.live.config.LiveQueries {
 		return command.Error("ERR live queries are turned off by the parameter live-queries")

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/account"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -49,16 +50,16 @@ func (o *Options) Parameters() (*config.Table, error) {
 func checkDirectives(given []config.Setting, t *config.Table) (bad error) {
 	s := &Server{table: Commands()}
 	s.env.Table = s.table
-	s.acl = accounts{config: t, env: &s.env, users: acl.Users{}, inFile: map[string]bool{}}
+	s.acl.Registry = account.Registry{Config: t, Env: &s.env, Users: acl.Users{}, InFile: map[string]bool{}}
 	for _, v := range given {
 		switch v.Name {
 		case "user":
-			bad = errors.Join(bad, s.acl.define(v))
+			bad = errors.Join(bad, s.acl.Define(v))
 		case "rename-command":
 			bad = errors.Join(bad, s.renames.add(v))
 		}
 	}
-	return errors.Join(bad, s.renames.apply(s.table), s.acl.loadUserLines())
+	return errors.Join(bad, s.renames.apply(s.table), s.acl.LoadUserLines())
 }
 
 // table returns every parameter at its default.
@@ -104,7 +105,7 @@ func (s *Server) configure() (err error) {
 		set := s.config.Give
 		switch v.Name {
 		case "user":
-			set = s.acl.define
+			set = s.acl.Define
 		case "rename-command":
 			set = s.renames.add
 		case "loadmodule":
@@ -201,7 +202,7 @@ func (s *Server) effects() map[string]func() error {
 		"tracking-table-max-keys":  func() error { s.tracked.trim(); return nil },
 		"min-replicas-to-write":    s.disk.applyWriteRefusal,
 		"min-replicas-max-lag":     s.disk.applyWriteRefusal,
-		"requirepass":              s.acl.applyRequirePass,
+		"requirepass":              s.acl.ApplyRequirePass,
 		"maxmemory":                s.memory.applyLimit,
 		"maxmemory-policy":         s.memory.applyLimit,
 		"maxmemory-protect":        s.memory.applyLimit,

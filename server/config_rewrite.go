@@ -49,7 +49,7 @@ func (cc *configCommands) rewriteFile(path string) (err error) {
 		}
 		return t.Give(v)
 	})
-	text, err := draft.Text(cc.config, append(cc.renames.without(draft.Renames).lines(), cc.acl.userLines(draft)...))
+	text, err := draft.Text(cc.config, append(cc.renames.without(draft.Renames).lines(), cc.acl.UserLines(draft)...))
 	if err == nil {
 		cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
 	}
@@ -66,50 +66,4 @@ func (r renames) without(lines []config.Setting) renames {
 		}
 	}
 	return r
-}
-
-// userLines returns the "user" lines of the main file. It has none if the users are in the aclfile.
-func (ac *accounts) userLines(draft *config.Draft) (lines []string) {
-	if ac.config.ACLFile != "" {
-		return nil
-	}
-	implied := ac.impliedUsers(draft)
-	for _, name := range sortedNames(implied) {
-		if ac.users[name] == nil || name != "default" && ac.member.sharesUsers() && !ac.inFile[name] {
-			lines = append(lines, "user "+config.Quote(name)+" "+config.Deleted+"\n")
-		}
-	}
-	for _, name := range sortedNames(ac.users) {
-		rules := ac.users[name].StoredRules()
-		if rules == implied[name] || ac.member.sharesUsers() && !ac.inFile[name] {
-			continue // a line would hide later changes to the included file, or to the replicated user
-		}
-		line := "user " + config.Quote(name)
-		for rule := range strings.SplitSeq(rules, " ") {
-			line += " " + config.Quote(rule)
-		}
-		lines = append(lines, line+"\n")
-	}
-	return lines
-}
-
-// impliedUsers returns the rules of the users that included files decide about, by name.
-func (ac *accounts) impliedUsers(draft *config.Draft) map[string]string {
-	implied := map[string]string{}
-	if draft.HasIncludes && !ac.inFile["default"] { // through requirepass
-		implied["default"] = ac.newDefaultUser().StoredRules()
-	}
-	parser := ac.parser()
-	parser.AllowMissing = true
-	for _, v := range draft.Included {
-		if v.Name != "user" {
-			continue
-		}
-		u, err := userFromLine(parser, v.Arguments())
-		implied[u.Name] = ""
-		if err == nil {
-			implied[u.Name] = u.StoredRules()
-		}
-	}
-	return implied
 }

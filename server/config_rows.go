@@ -73,8 +73,8 @@ func (sp *storedParams) LoadRow(name, value []byte) error {
 	}
 	sp.logOverride(p)
 	// The password is set at once, because the default user's own row comes later and wins.
-	if p.Name == "requirepass" && !sp.acl.inFile["default"] {
-		return sp.acl.applyRequirePass()
+	if p.Name == "requirepass" && !sp.acl.InFile["default"] {
+		return sp.acl.ApplyRequirePass()
 	}
 	return nil
 }
@@ -90,8 +90,8 @@ func (sp *storedParams) SetRow(name, value []byte) {
 		p.Stored = true
 		sp.change(p, string(value))
 		sp.logOverride(p)
-		if p.Name == "requirepass" && sp.config.ACLFile != "" && !sp.acl.inFile["default"] {
-			sp.acl.update("default", func() { sp.acl.defaultUser.SetPassword(sp.config.RequirePass) })
+		if p.Name == "requirepass" && sp.config.ACLFile != "" && !sp.acl.InFile["default"] {
+			sp.acl.Update("default", func() { sp.acl.DefaultUser.SetPassword(sp.config.RequirePass) })
 		}
 	}
 }

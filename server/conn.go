@@ -117,7 +117,7 @@ func (s *Server) newConn() *conn {
 
 // resetSession gives c the session of a new connection. The server must have forgotten the previous one.
 func (c *conn) resetSession() {
-	c.Session.Reset(c.s.acl.defaultUser, c.s.ks.DB(0))
+	c.Session.Reset(c.s.acl.DefaultUser, c.s.ks.DB(0))
 	c.sessionChanged()
 }
 

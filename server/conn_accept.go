@@ -107,5 +107,5 @@ func (s *Server) isFull() bool {
 
 // isProtectedFrom reports whether protected mode refuses the client.
 func (ac *accounts) isProtectedFrom(c *conn) bool {
-	return ac.config.ProtectedMode && ac.defaultUser.Open() && c.remote != nil && !c.remote.IsLoopback()
+	return ac.Config.ProtectedMode && ac.DefaultUser.Open() && c.remote != nil && !c.remote.IsLoopback()
 }

@@ -20,7 +20,7 @@ func restGroup(t *testing.T) (c *fakeCluster, nodes []restClient) {
 	c.dial(0).until("OK", "ACL SETUSER app on >pw ~* &* +@all")
 	for i := range nodes {
 		s := c.running(i)
-		s.await(t, "the user", func() bool { return s.acl.users["app"] != nil })
+		s.await(t, "the user", func() bool { return s.acl.Users["app"] != nil })
 		s.Do(func() { s.housekeeping.next = s.clock.Uptime + 3_600_000 }) // no timeout depends on the machine
 	}
 	return c, nodes

@@ -90,7 +90,7 @@ func TestEveryEndOfATransport(t *testing.T) {
 			t.Run(how+"/"+name, func(t *testing.T) {
 				c := connect(t)
 				c.client.until("OK", "ACL SETUSER ann on >pw ~* &* +@all")
-				c.dialled.await(t, "the user", func() bool { return c.dialled.acl.users["ann"] != nil })
+				c.dialled.await(t, "the user", func() bool { return c.dialled.acl.Users["ann"] != nil })
 				for _, line := range []string{"HELLO 3 AUTH ann pw", "WATCH k", "CLIENT TRACKING ON", "SUBSCRIBE c"} {
 					c.client.do(line)
 				}

@@ -29,7 +29,7 @@ func TestInternalClient(t *testing.T) {
 	w.do("ACL SETUSER job on ~job:* +@all")
 	sink := testSink{got: make(chan string, 100)}
 	var c *conn
-	s.Do(func() { c = s.newInternalClient("job", s.acl.users["job"], sink) })
+	s.Do(func() { c = s.newInternalClient("job", s.acl.Users["job"], sink) })
 	submit := func(lines ...string) {
 		s.Do(func() {
 			for _, line := range lines {

@@ -236,7 +236,7 @@ func TestRoomDoesNotOvertakeTheGate(t *testing.T) {
 	sent := new(recorder)
 	var early string
 	s.Do(func() {
-		c := s.newInternalClient("slow", s.acl.defaultUser, sent)
+		c := s.newInternalClient("slow", s.acl.DefaultUser, sent)
 		c.flags |= wantWrite
 		s.execute(c, [][]byte{[]byte("GET"), []byte("k")})
 		s.clients.writable(c)

@@ -104,19 +104,19 @@ const errToken command.Error = "WRONGPASS invalid token: it must be <user>:<pass
 // ACL LOG, which is never a part of a password. Names and passwords may contain colons.
 func (ac *accounts) userOfToken(token string) (user *acl.User, name string) {
 	accepts := func(u *acl.User, password string) bool { return !u.NoPass() && u.Accepts([]byte(password)) }
-	name = ac.defaultUser.Name
+	name = ac.DefaultUser.Name
 	for i := range len(token) {
 		if token[i] != ':' {
 			continue
 		}
-		if u := ac.users[token[:i]]; u != nil {
+		if u := ac.Users[token[:i]]; u != nil {
 			if name = u.Name; accepts(u, token[i+1:]) {
 				return u, name
 			}
 		}
 	}
-	if accepts(ac.defaultUser, token) {
-		return ac.defaultUser, ac.defaultUser.Name
+	if accepts(ac.DefaultUser, token) {
+		return ac.DefaultUser, ac.DefaultUser.Name
 	}
 	return nil, name
 }

@@ -48,7 +48,7 @@ func (s *Server) listenSentinel() error {
 	t := &sentinelPort{hub: newHub(&s.pushes, s.ks, &s.member), tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
 		Sentinel: sentinel.Sentinel{Config: s.config, Clock: &s.clock, Group: (*sentinelGroup)(&s.member), Port: port,
 			Version: reportedVersion(s.config)}}
-	t.table = command.NewTable(t.connectionCommands(s.connections.client(), s.connections.connection(), s.acl.spec()), t.Commands(),
+	t.table = command.NewTable(t.connectionCommands(s.connections.client(), s.connections.connection(), s.acl.Spec()), t.Commands(),
 		onlySpecs(t.hub.commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
 	s.sentinel = t
 	return nil

@@ -109,11 +109,11 @@ func (e *encryption) watchCertificates() {
 // logInByCertificate makes c the user whom its certificate names, if tls-auth-clients-user asks for that.
 func (ac *accounts) logInByCertificate(c *conn) {
 	peer := c.socket.State().PeerCertificates
-	if ac.config.TLS.AuthUser == "off" || len(peer) == 0 {
+	if ac.Config.TLS.AuthUser == "off" || len(peer) == 0 {
 		return
 	}
 	var names []string
-	if ac.config.TLS.AuthUser == "CN" {
+	if ac.Config.TLS.AuthUser == "CN" {
 		names = []string{peer[0].Subject.CommonName}
 	} else {
 		for _, uri := range peer[0].URIs {
@@ -121,7 +121,7 @@ func (ac *accounts) logInByCertificate(c *conn) {
 		}
 	}
 	for _, name := range names {
-		if u := ac.users[name]; u != nil && u.Enabled() {
+		if u := ac.Users[name]; u != nil && u.Enabled() {
 			c.setUser(u, true)
 			return
 		}

@@ -40,7 +40,7 @@ func probeGate(t *testing.T, f func(p gateProbe, c *conn)) {
 }
 
 func (p gateProbe) client() *conn {
-	return p.s.newInternalClient("probe", p.s.acl.defaultUser, transport.None{})
+	return p.s.newInternalClient("probe", p.s.acl.DefaultUser, transport.None{})
 }
 
 // call runs a command in a turn of its own, and returns the client's output as take does.

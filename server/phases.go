@@ -100,7 +100,7 @@ func (s *Server) releaseSpare() {
 	s.sockets.spareIn.Release()
 	s.sockets.spareOut.Release()
 	s.ks.DropSpare()
-	s.sched.shares.forget(func(name string) bool { return s.acl.users[name] != nil })
+	s.sched.shares.forget(func(name string) bool { return s.acl.Users[name] != nil })
 }
 
 func (s *Server) stopIfAsked() {

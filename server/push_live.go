@@ -216,7 +216,7 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 		r.client = s.newConn()
 		r.client.Name, r.client.Addr, r.client.laddr, r.client.kind = "live-query", "live:0", "live:0", queryClient
 	}
-	user := s.acl.users[q.User]
+	user := s.acl.Users[q.User]
 	if user == nil || s.paused.until != 0 && s.paused.all || s.ending.stopped {
 		return live.Result{Retry: true}
 	}

@@ -26,11 +26,11 @@ type quarantine struct {
 // list returns what is quarantined now.
 func (q *quarantine) list() []scripting.SetAside {
 	list := q.scripts.SetAside()
-	for _, name := range sortedNames(q.acl.users) {
-		if err := q.acl.refused[name]; err != nil {
+	for _, name := range sortedNames(q.acl.Users) {
+		if err := q.acl.Refused[name]; err != nil {
 			list = append(list, scripting.SetAside{Kind: "user", Name: name, Reason: err.Error()})
 		}
-		for _, rule := range q.acl.users[name].MissingCommands(q.env.Table) {
+		for _, rule := range q.acl.Users[name].MissingCommands(q.env.Table) {
 			missing := scripting.SetAside{Kind: "rule", Name: name + " " + rule, Reason: "there is no such command"}
 			list = append(list, missing)
 		}

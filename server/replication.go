@@ -104,7 +104,7 @@ func (h *replicationHost) EachMessage(visit func(kind string, channel, payload [
 func (h *replicationHost) BeginReplay(primary string, db int) replication.Conn {
 	if h.primary == nil {
 		h.primary = h.server().newConn()
-		h.primary.setUser(h.acl.newDefaultUser(), true) // with all permissions, which SORT BY needs
+		h.primary.setUser(h.acl.NewDefaultUser(), true) // with all permissions, which SORT BY needs
 	}
 	h.primary.DB, h.primary.Addr = h.ks.DB(db), primary
 	h.running.client, h.running.replyAt = h.primary, output.Mark{}

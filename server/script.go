@@ -143,4 +143,4 @@ func (s *Server) applyLuaCompile() error {
 }
 
 // allowAdded applies the ACL rules of every user to the commands that a function library has added.
-func (s *Server) allowAdded(specs []*command.Spec) { s.acl.users.CommandsAdded(s.table, specs) }
+func (s *Server) allowAdded(specs []*command.Spec) { s.acl.Users.CommandsAdded(s.table, specs) }

@@ -26,6 +26,7 @@ import (
 	"github.com/evald/evald/internal/feature/tzdata"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/account"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/replication"
@@ -165,7 +166,7 @@ func New(o Options) (*Server, error) {
 		Fits:        s.memory.fits,
 		Redis74:     reports74(s.config),
 	}
-	s.ks.RegisterRows(userRows, &s.acl)
+	s.ks.RegisterRows(account.Rows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
 	s.indexes.Attach(s.ks)
 	s.indexes.Room, s.indexes.Log = s.memory.indexRoom, s.opts.Log
@@ -187,7 +188,7 @@ func New(o Options) (*Server, error) {
 	s.upkeep = s.newUpkeep()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
-	if err := errors.Join(s.renames.apply(s.table), s.acl.loadUsers()); err != nil {
+	if err := errors.Join(s.renames.apply(s.table), s.acl.LoadUsers()); err != nil {
 		return nil, err
 	}
 	if err := s.applyAll(); err != nil {
@@ -466,7 +467,7 @@ func (p *loadProgress) countKeys(ks *engine.Keyspace) {
 // load fills the keyspace from the store. It serves clients between the rows.
 func (s *Server) load() error {
 	if s.store == nil {
-		s.acl.reading = false
+		s.acl.Reading = false
 		s.ks.OpenGate()
 		if err := s.acl.loaded(); err != nil || !s.opts.RDBFile {
 			return err
@@ -504,7 +505,7 @@ func (s *Server) load() error {
 	}
 	s.scripts.Loaded()
 	s.passShownTimes()
-	s.acl.reading, s.env.Loading = false, false
+	s.acl.Reading, s.env.Loading = false, false
 	s.quarantine.warn()
 	s.progress.countKeys(s.ks)
 	s.opts.Log.Info("Loaded the data", "keys", s.progress.keys, "took", time.Since(start).Round(time.Microsecond))

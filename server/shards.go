@@ -3,7 +3,6 @@ package server
 // The server as the host of its sharding.Shard.
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"net"
 	"slices"
@@ -43,8 +42,7 @@ func (s *Server) joinShards() {
 	o := s.opts.Shard.Options()
 	s.member.shards, s.env.Redirect, s.hub.otherShards = sh, sh.Redirect, (&shardPublisher{s: s}).client
 	s.env.Split = sh.Distributed
-	s.scripts.Distributed, s.scripts.OnFlush, s.acl.distributed = sh.Distributed, sh.ScriptsFlushed, sh.Distributed
-	s.acl.lastSet = map[string][sha256.Size]byte{}
+	s.scripts.Distributed, s.scripts.OnFlush, s.acl.Distributed = sh.Distributed, sh.ScriptsFlushed, sh.Distributed
 	if !s.member.inCluster() {
 		self := o.Node
 		self.Alive = true
@@ -113,7 +111,7 @@ type shardPublisher struct {
 
 func (p *shardPublisher) client() *conn {
 	if p.conn == nil {
-		p.conn = p.s.newInternalClient("shard-messages", p.s.acl.defaultUser, p)
+		p.conn = p.s.newInternalClient("shard-messages", p.s.acl.DefaultUser, p)
 	}
 	p.conn.usage.queued = 0 // the limit of a subscriber does not apply
 	return p.conn
@@ -258,20 +256,20 @@ func (h *shardHost) SharesParameter(p *config.Parameter) bool { return h.member.
 func (h *shardHost) FlushScripts()                            { h.scripts.FlushScripts() }
 
 func (h *shardHost) DefaultUser() (rules string, inFile bool) {
-	return h.acl.defaultUser.Rules(), h.config.ACLFile != "" || h.acl.inFile["default"]
+	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile["default"]
 }
 
 func (h *shardHost) Updated(full bool) error {
 	h.scripts.Changed()
-	if full && h.acl.defaultUser.NoPass() {
-		return h.acl.startRequirePass()
+	if full && h.acl.DefaultUser.NoPass() {
+		return h.acl.StartRequirePass()
 	}
 	return nil
 }
 
 func (h *shardHost) Admitted() {
 	for _, c := range h.clients.all {
-		if c.User == h.acl.defaultUser {
+		if c.User == h.acl.DefaultUser {
 			c.setUser(c.User, c.User.Open() && !h.acl.isProtectedFrom(c))
 		}
 	}

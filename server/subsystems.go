@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/certs"
+	"github.com/evald/evald/server/internal/account"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/stats"
@@ -75,9 +76,9 @@ func (s *Server) wire() {
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)
-	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients, member: &s.member,
-		running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy, changed: func() { s.live.Changed(engine.OnEverything) },
-		useFile: s.slowDisk.useFile, endUnit: s.endUnit}
+	s.acl = accounts{stats: &s.stats, clients: &s.clients, member: &s.member, running: &s.running, endUnit: s.endUnit}
+	s.acl.Registry = account.Registry{Host: &s.acl, Config: cfg, Clock: clk, Log: log, KS: ks, Env: &s.env, Flags: s.opts.Config,
+		OwnedBy: s.triggers.OwnedBy, Changed: func() { s.live.Changed(engine.OnEverything) }, UseFile: s.slowDisk.useFile}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl, carried: s.opts.Settings}
 	s.archive = archiving{to: s.opts.Archive, clock: clk, log: log, ks: ks, env: &s.env, member: &s.member, commits: &s.commits,
 		running: &s.running, mesh: s.opts.Shard, store: &s.store, diskError: &s.disk.err, unit: s.ownUnit, config: cfg}

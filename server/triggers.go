@@ -38,7 +38,7 @@ func (h *callbackHost) connect(s *Server) {
 		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
 		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) }, MaxLetterMemory: h.maxLetterMemory,
-		Failed: h.failed, HasUser: func(name string) bool { return s.acl.users[name] != nil },
+		Failed: h.failed, HasUser: func(name string) bool { return s.acl.Users[name] != nil },
 	})
 }
 
@@ -142,9 +142,9 @@ func (h *callbackHost) applyLetterMemory() error {
 }
 
 func (h *callbackHost) clientOf(name string) command.Client {
-	user := h.s.acl.defaultUser
+	user := h.s.acl.DefaultUser
 	if name != user.Name {
-		user = h.s.acl.users[name]
+		user = h.s.acl.Users[name]
 	}
 	if user == nil {
 		return nil

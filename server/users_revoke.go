@@ -40,8 +40,8 @@ type loginConn interface {
 	ConsoleLogin() (user, password string)
 }
 
-// revokeLogins closes the HTTP requests and console connections whose password u no longer accepts.
-func (ac *accounts) revokeLogins(u *acl.User) {
+// RevokeLogins closes the HTTP requests and console connections whose password u no longer accepts.
+func (ac *accounts) RevokeLogins(u *acl.User) {
 	ac.revokeTokens(u)
 	for _, c := range slices.Clone(ac.clients.all) {
 		if c.login == nil {
@@ -57,7 +57,7 @@ func (ac *accounts) revokeLogins(u *acl.User) {
 // server has ended, or if it may yet learn of that login from its store or its leader. Any goroutine may call it.
 func (s *Server) LoginRules(user, password string) (rules string, known bool) {
 	s.Do(func() {
-		if u := s.acl.users[user]; u != nil && u.Accepts([]byte(password)) {
+		if u := s.acl.Users[user]; u != nil && u.Accepts([]byte(password)) {
 			rules = u.Rules()
 		}
 		behind := s.env.Loading || s.member.inCluster() && s.member.view.Syncing

@@ -1,4 +1,4 @@
-package server
+package account
 
 import (
 	"crypto/rand"
@@ -12,8 +12,8 @@ import (
 	"github.com/evald/evald/server/internal/help"
 )
 
-// spec declares ACL.
-func (ac *accounts) spec() command.Spec {
+// Spec declares ACL.
+func (ac *Registry) Spec() command.Spec {
 	const admin = command.Admin | command.NoScript | command.Loading | command.Stale
 	const open = command.NoScript | command.Loading | command.Stale
 	return command.Spec{Name: "acl", Arity: -2, Since: "6.0.0",
@@ -107,17 +107,12 @@ USERS
 WHOAMI
     Return the current connection username.`
 
-func wrongSubcommand(x *command.Ctx) error {
-	return command.Error("ERR unknown subcommand or wrong number of arguments for '" + string(x.Args[1]) + "'. Try " +
-		strings.ToUpper(x.Spec.Parent().Name) + " HELP.")
-}
-
-func (ac *accounts) aclCat(x *command.Ctx) error {
+func (ac *Registry) aclCat(x *command.Ctx) error {
 	if len(x.Args) > 3 {
-		return wrongSubcommand(x)
+		return command.SubcommandSyntax(x)
 	}
 	if len(x.Args) == 2 {
-		names := ac.env.Table.Categories()
+		names := ac.Env.Table.Categories()
 		x.Reply.Array(len(names))
 		for _, name := range names {
 			x.Reply.BulkString(name)
@@ -125,11 +120,11 @@ func (ac *accounts) aclCat(x *command.Ctx) error {
 		return nil
 	}
 	category := string(x.Args[2])
-	if !ac.env.Table.HasCategory(category) {
+	if !ac.Env.Table.HasCategory(category) {
 		return command.Error("ERR Unknown category '" + string(x.Args[2]) + "'")
 	}
 	mark, n := x.Reply.DeferArray(), 0
-	for _, spec := range ac.env.Table.All() {
+	for _, spec := range ac.Env.Table.All() {
 		if spec.InCategory(category) {
 			x.Reply.BulkString(spec.FullName())
 			n++
@@ -140,12 +135,12 @@ func (ac *accounts) aclCat(x *command.Ctx) error {
 }
 
 func aclWhoAmI(x *command.Ctx) error {
-	x.Reply.BulkString(x.Client.(*conn).User.Name)
+	x.Reply.BulkString(x.Client.(interface{ UserName() string }).UserName())
 	return nil
 }
 
-func (ac *accounts) aclUsers(x *command.Ctx) error {
-	names := ac.users.Names()
+func (ac *Registry) aclUsers(x *command.Ctx) error {
+	names := ac.Users.Names()
 	x.Reply.Array(len(names))
 	for _, name := range names {
 		x.Reply.BulkString(name)
@@ -153,8 +148,8 @@ func (ac *accounts) aclUsers(x *command.Ctx) error {
 	return nil
 }
 
-func (ac *accounts) aclList(x *command.Ctx) error {
-	lines := ac.users.Lines()
+func (ac *Registry) aclList(x *command.Ctx) error {
+	lines := ac.Users.Lines()
 	x.Reply.Array(len(lines))
 	for _, line := range lines {
 		x.Reply.BulkString(line)
@@ -163,7 +158,7 @@ func (ac *accounts) aclList(x *command.Ctx) error {
 }
 
 // aclSetUser changes a user or creates one. It applies all rules or none.
-func (ac *accounts) aclSetUser(x *command.Ctx) error {
+func (ac *Registry) aclSetUser(x *command.Ctx) error {
 	name := string(x.Args[2])
 	if strings.ContainsAny(name, acl.Space) {
 		return command.Error("ERR Usernames can't contain spaces or null characters")
@@ -181,32 +176,32 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	}
 	parser := ac.parser()
 	u := parser.NewUser(name)
-	if old := ac.users[name]; old != nil {
+	if old := ac.Users[name]; old != nil {
 		u, parser.Stored = old.Clone(), old.KeepsIndexList()
 	}
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
-	if err := ac.ks.RequireFormat(u.Format()); err != nil {
+	if err := ac.KS.RequireFormat(u.Format()); err != nil {
 		return err
 	}
-	ac.touchUser(name)
-	ac.users.Put(u)
+	ac.TouchUser(name)
+	ac.Users.Put(u)
 	if sum, ok := ac.fingerprint(name, words); ok {
 		ac.lastSet[name] = sum
 	}
-	ac.revokeChannels(ac.users[name])
+	ac.Host.RevokeChannels(ac.Users[name])
 	x.Reply.Status("OK")
 	return nil
 }
 
-func (ac *accounts) aclDelUser(x *command.Ctx) error {
+func (ac *Registry) aclDelUser(x *command.Ctx) error {
 	n := 0
 	for _, a := range x.Args[2:] {
 		if string(a) == "default" {
 			return command.Error("ERR The 'default' user cannot be removed")
 		}
-		if library := ac.ownedBy(string(a)); library != "" {
+		if library := ac.OwnedBy(string(a)); library != "" {
 			return command.Error("ERR the user owns the triggers, jobs or functions of library '" + library + "': see TRIGGER OWNER")
 		}
 		if err := ac.checkReplicated(string(a)); err != nil {
@@ -214,10 +209,10 @@ func (ac *accounts) aclDelUser(x *command.Ctx) error {
 		}
 	}
 	for _, a := range x.Args[2:] {
-		if u := ac.users[string(a)]; u != nil {
-			ac.touchUser(u.Name)
-			delete(ac.users, u.Name)
-			ac.dropUser(u)
+		if u := ac.Users[string(a)]; u != nil {
+			ac.TouchUser(u.Name)
+			delete(ac.Users, u.Name)
+			ac.Host.DropUser(u)
 			n++
 		}
 	}
@@ -225,8 +220,8 @@ func (ac *accounts) aclDelUser(x *command.Ctx) error {
 	return nil
 }
 
-func (ac *accounts) aclGetUser(x *command.Ctx) error {
-	u := ac.users[string(x.Args[2])]
+func (ac *Registry) aclGetUser(x *command.Ctx) error {
+	u := ac.Users[string(x.Args[2])]
 	r := x.Reply
 	if u == nil {
 		r.Nil()
@@ -263,15 +258,15 @@ func writeSelector(r command.Reply, sel *acl.Selector) {
 	r.BulkString(sel.Channels())
 }
 
-func (ac *accounts) aclDryRun(x *command.Ctx) error {
-	u := ac.users[string(x.Args[2])]
+func (ac *Registry) aclDryRun(x *command.Ctx) error {
+	u := ac.Users[string(x.Args[2])]
 	if u == nil {
 		return command.Error("ERR User '" + string(x.Args[2]) + "' not found")
 	}
 	args := x.Args[3:]
-	spec, err := ac.env.Table.Resolve(args)
+	spec, err := ac.Env.Table.Resolve(args)
 	switch {
-	case err != nil && len(args) == 1 && ac.env.Table.Lookup(args[0]) != nil:
+	case err != nil && len(args) == 1 && ac.Env.Table.Lookup(args[0]) != nil:
 		return err // a container without its subcommand
 	case err != nil:
 		return command.Error("ERR Command '" + string(args[0]) + "' not found")
@@ -290,7 +285,7 @@ func (ac *accounts) aclDryRun(x *command.Ctx) error {
 func aclGenPass(x *command.Ctx) error {
 	bits := int64(256)
 	if len(x.Args) > 3 {
-		return wrongSubcommand(x)
+		return command.SubcommandSyntax(x)
 	}
 	if len(x.Args) == 3 {
 		n, err := x.Int(2)
@@ -310,14 +305,14 @@ func aclGenPass(x *command.Ctx) error {
 	return nil
 }
 
-func (ac *accounts) aclLogCmd(x *command.Ctx) error {
+func (ac *Registry) aclLogCmd(x *command.Ctx) error {
 	count := int64(10)
 	if len(x.Args) > 3 {
-		return wrongSubcommand(x)
+		return command.SubcommandSyntax(x)
 	}
 	if len(x.Args) == 3 {
 		if x.Is(2, "reset") {
-			ac.denials.Reset()
+			ac.Denials.Reset()
 			x.Reply.Status("OK")
 			return nil
 		}
@@ -327,7 +322,7 @@ func (ac *accounts) aclLogCmd(x *command.Ctx) error {
 		}
 		count = max(n, 0)
 	}
-	list := ac.denials.Latest(count)
+	list := ac.Denials.Latest(count)
 	r := x.Reply
 	r.Array(len(list))
 	for _, e := range list {
@@ -343,7 +338,7 @@ func (ac *accounts) aclLogCmd(x *command.Ctx) error {
 		r.BulkString("username")
 		r.BulkString(e.Username)
 		r.BulkString("age-seconds")
-		r.Double(float64(ac.clock.Millis-e.Created) / 1000)
+		r.Double(float64(ac.Clock.Millis-e.Created) / 1000)
 		r.BulkString("client-info")
 		r.BulkString(e.Client)
 		r.BulkString("entry-id")
@@ -360,14 +355,14 @@ const errNoACLFile command.Error = "ERR This Redis instance is not configured to
 	"specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis " +
 	"configuration file set) in order to store users in the Redis configuration."
 
-func (ac *accounts) aclLoad(x *command.Ctx) error {
-	if ac.config.ACLFile == "" {
+func (ac *Registry) aclLoad(x *command.Ctx) error {
+	if ac.Config.ACLFile == "" {
 		return errNoACLFile
 	}
 	var text []byte
 	var err error
-	path := ac.config.ACLFile
-	ac.useFile(func() { text, err = os.ReadFile(path) })
+	path := ac.Config.ACLFile
+	ac.UseFile(func() { text, err = os.ReadFile(path) })
 	users, err := ac.parseACLFile(text, err)
 	if err != nil {
 		return command.Error("ERR " + err.Error())
@@ -377,16 +372,16 @@ func (ac *accounts) aclLoad(x *command.Ctx) error {
 	return nil
 }
 
-func (ac *accounts) aclSave(x *command.Ctx) error {
-	if ac.config.ACLFile == "" {
+func (ac *Registry) aclSave(x *command.Ctx) error {
+	if ac.Config.ACLFile == "" {
 		return errNoACLFile
 	}
-	text := strings.Join(ac.users.StoredLines(), "\n") + "\n"
+	text := strings.Join(ac.Users.StoredLines(), "\n") + "\n"
 	var err error
-	path := ac.config.ACLFile
-	ac.useFile(func() { err = config.WriteFile(path, []byte(text)) })
+	path := ac.Config.ACLFile
+	ac.UseFile(func() { err = config.WriteFile(path, []byte(text)) })
 	if err != nil {
-		ac.log.Warn("ACL SAVE failed", "file", ac.config.ACLFile, "error", err)
+		ac.Log.Warn("ACL SAVE failed", "file", ac.Config.ACLFile, "error", err)
 		return command.Error("ERR There was an error trying to save the ACLs. " +
 			"Please check the server logs for more information")
 	}

@@ -1,0 +1,125 @@
+package account
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/internal/base/namedrow"
+)
+
+// Rows is the prefix of the rows that keep the users of ACL SETUSER over a restart: 'U' and the name,
+// with the user's rules as the value. A user that a file names has no row.
+const Rows = namedrow.User
+
+// Row returns the stored form of a user.
+func (ac *Registry) Row(name []byte) ([]byte, bool) {
+	found := ac.Users[string(name[1:])]
+	if found == nil || ac.InFile[found.Name] {
+		return nil, false
+	}
+	return []byte(found.StoredRules()), true
+}
+
+// LoadRow takes a user. If a rule is refused now, the user is off and has no rights until ACL SETUSER gives
+// it some.
+func (ac *Registry) LoadRow(name, value []byte) error {
+	if ac.InFile[string(name[1:])] {
+		ac.replaced = append(ac.replaced, string(name[1:]))
+		return nil
+	}
+	if ac.Config.ACLFile == "" {
+		ac.putStored(string(name[1:]), string(value))
+	}
+	return nil
+}
+
+// putStored gives a user the rules of a row. Their commands may belong to a library that is loaded later.
+func (ac *Registry) putStored(name, rules string) {
+	parser := ac.parser()
+	parser.AllowMissing, parser.Stored = true, true
+	next := parser.NewUser(name)
+	delete(ac.Refused, name)
+	if err := parser.Apply(next, strings.Split(rules, " ")); err != nil {
+		next = parser.NewUser(name)
+		ac.Refused[name] = err
+	}
+	ac.Users.Put(next)
+}
+
+// SetRow does what ACL SETUSER has done on another node. A file of this node wins over it.
+func (ac *Registry) SetRow(name, value []byte) {
+	user := string(name[1:])
+	if ac.Config.ACLFile != "" || ac.InFile[user] {
+		ac.Log.Warn("Ignoring the cluster's change to a user that this node takes from a file", "user", user)
+		return
+	}
+	ac.Update(user, func() { ac.putStored(user, string(value)) })
+	ac.Host.RevokeChannels(ac.Users[user])
+}
+
+// Update applies a replicated change to a user. A node that is still catching up after a start may have accepted
+// credentials that the cluster revoked long ago, so it closes the user's connections when it learns of that.
+func (ac *Registry) Update(name string, change func()) {
+	user := ac.Users[name]
+	if user == nil || !ac.Host.Syncing() {
+		change()
+		return
+	}
+	old := user.Clone()
+	change()
+	removed := func(hash string) bool { return !slices.Contains(user.Passwords(), hash) }
+	if !user.Enabled() || !user.NoPass() && (old.NoPass() || slices.ContainsFunc(old.Passwords(), removed)) {
+		ac.Host.DropUser(user)
+	}
+}
+
+// DropRow does what ACL DELUSER has done on another node.
+func (ac *Registry) DropRow(name []byte) {
+	user := string(name[1:])
+	old := ac.Users[user]
+	if ac.Config.ACLFile != "" || ac.InFile[user] || old == nil {
+		return
+	}
+	delete(ac.Refused, user)
+	if old == ac.DefaultUser {
+		ac.Users.Put(ac.NewDefaultUser())
+		ac.Host.RevokeLogins(old)
+		return
+	}
+	delete(ac.Users, user)
+	ac.Host.DropUser(old)
+}
+
+// TouchUser records that a user is about to change or to go, so that the end of the unit writes or removes
+// its row. A user that a file names is kept there, by CONFIG REWRITE or ACL SAVE.
+func (ac *Registry) TouchUser(name string) {
+	ac.Changed()
+	delete(ac.lastSet, name)
+	delete(ac.Refused, name)
+	if ac.Config.ACLFile == "" && !ac.InFile[name] {
+		ac.KS.TouchRow(append([]byte{Rows}, name...), nil)
+		ac.Host.RowChanged()
+	}
+}
+
+// RowNames implements namedrow.Lister.
+func (ac *Registry) RowNames() (names []string) {
+	for name := range ac.Users {
+		names = append(names, string(Rows)+name)
+	}
+	return names
+}
+
+// DropOverridden removes the rows of the users that a file defines too, in a unit that endUnit ends.
+func (ac *Registry) DropOverridden(endUnit func()) {
+	if len(ac.replaced) == 0 {
+		return
+	}
+	ac.KS.Begin(false)
+	for _, name := range ac.replaced {
+		ac.Log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
+		ac.KS.TouchRow(append([]byte{Rows}, name...), nil)
+	}
+	endUnit()
+	ac.replaced = nil
+}
