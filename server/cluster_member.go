@@ -113,23 +113,6 @@ func (s *Server) raiseFormat() {
 	}
 }
 
-// portFor returns the port of a node for clients like c. The nodes are known by their plain ports, if they have any. The port
-// for TLS is as far from it on every node as on this one.
-func (m *member) portFor(c *conn, n *cluster.Node) int {
-	if !c.TLS {
-		return n.Port
-	}
-	return m.tlsPort(n)
-}
-
-// tlsPort returns a node's port for TLS, or its only port.
-func (m *member) tlsPort(n *cluster.Node) int {
-	if m.config.Port == 0 || m.config.TLS.Port == 0 {
-		return n.Port
-	}
-	return n.Port + m.config.TLS.Port - m.config.Port
-}
-
 // fresh reports whether this follower has heard the leader, and had all committed data, within limit ms.
 func (m *member) fresh(limit int) bool {
 	leader := m.view.Node(m.view.Leader)

@@ -186,14 +186,14 @@ func (rt *router) slotOfAll(list []session.Command) int {
 func (rt *router) moved(c *conn, slot int) error {
 	m := rt.member
 	switch leader := m.view.Node(m.view.Leader); {
-	case leader == nil && (m.alive() >= m.quorum() || m.mayMislead(c)):
+	case leader == nil && (m.topology().Alive() >= m.topology().Quorum() || m.mayMislead(c)):
 		return errPark // an election or a leadership transfer is in progress, or this node has just started
 	case leader == nil:
 		return errClusterDown
 	case leader.ID == m.view.Self:
 		return errPark // elected, and about to lead
 	default:
-		return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, leader.Host, rt.member.portFor(c, leader)))
+		return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, leader.Host, rt.member.topologyFor(c).PortFor(leader)))
 	}
 }
 

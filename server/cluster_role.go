@@ -19,7 +19,7 @@ func (m *member) role(x *command.Ctx) error {
 		r.Array(3)
 		r.BulkString("master")
 		r.Int(int64(m.view.Commit))
-		replicas := m.replicas(m.master())
+		replicas := m.topology().Replicas()
 		if alone {
 			replicas = nil
 		}
@@ -34,7 +34,7 @@ func (m *member) role(x *command.Ctx) error {
 	}
 	r.Array(5)
 	r.BulkString("slave")
-	master, state := m.master(), "connected"
+	master, state := m.topology().Master(), "connected"
 	if m.leader() == nil || master.ID == m.view.Self {
 		state = "connect"
 	}
@@ -46,7 +46,7 @@ func (m *member) role(x *command.Ctx) error {
 }
 
 func (m *member) infoReplication(b *strings.Builder) {
-	id, offset := m.shardID(), m.view.Commit
+	id, offset := m.topology().ShardID(), m.view.Commit
 	if m.leads {
 		m.infoReplicas(b)
 	} else {
@@ -66,7 +66,7 @@ func (m *member) infoReplication(b *strings.Builder) {
 
 // infoReplicas writes the leader's lines about its followers.
 func (m *member) infoReplicas(b *strings.Builder) {
-	replicas := m.replicas(m.master())
+	replicas := m.topology().Replicas()
 	info.Fields(b, "role", "master", "connected_slaves", len(replicas))
 	for i, n := range replicas {
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(lag(n).Seconds()))
@@ -91,7 +91,7 @@ func lag(n *cluster.Node) time.Duration { return max(n.Lag, n.Behind) }
 
 // infoMaster writes a follower's lines about the leader.
 func (m *member) infoMaster(b *strings.Builder) {
-	master, link := m.master(), "up"
+	master, link := m.topology().Master(), "up"
 	if m.leader() == nil || !master.Alive {
 		link = "down"
 	}

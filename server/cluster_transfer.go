@@ -78,7 +78,7 @@ func (l *leadership) clusterFailover(x *command.Ctx) error {
 	switch {
 	case len(x.Args) == 2, len(x.Args) == 3 && (x.Is(2, "force") || x.Is(2, "takeover")):
 	case len(x.Args) == 4 && x.Is(2, "to"):
-		n, err := m.findNode(x.Args[3])
+		n, err := m.topology().FindNode(x.Args[3])
 		if err != nil {
 			return err
 		}
@@ -181,7 +181,7 @@ func (l *leadership) stepDownAndStop() {
 		l.ending.stopped = true
 		return
 	}
-	if l.member.store == nil || !l.member.leads || len(l.member.replicas(l.member.master())) == 0 {
+	if l.member.store == nil || !l.member.leads || len(l.member.topology().Replicas()) == 0 {
 		l.ending.draining = true
 		return
 	}

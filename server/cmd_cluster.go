@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/internal/sharding"
+	"github.com/evald/evald/server/internal/topology"
 )
 
 // clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
@@ -91,22 +92,22 @@ func (cc *clusterCommands) commands() []command.Spec {
 // clusterQuestions declares what tells of the nodes.
 func (m *member) clusterQuestions() []command.Spec {
 	return []command.Spec{
-		{Name: "info", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterInfo),
+		{Name: "info", Arity: 2, Since: "3.0.0", Do: m.clustered(m.shows(topology.Map.ClusterInfo)),
 			Flags:      command.Stale | command.NodeLocal,
 			Summary:    "Returns information about the state of a node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "nodes", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.clusterNodes),
+		{Name: "nodes", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.shows(topology.Map.ClusterNodes)),
 			Flags:      command.Stale | command.NodeLocal,
 			Summary:    "Returns the cluster configuration for a node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "shards", Arity: 2, Since: "7.0.0", Do: m.namingLeader(m.clusterShards),
+		{Name: "shards", Arity: 2, Since: "7.0.0", Do: m.namingLeader(m.slotMap(topology.Map.ClusterShards)),
 			Flags:      command.Loading | command.Stale,
 			Summary:    "Returns the mapping of cluster slots to shards.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "slots", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.clusterSlots),
+		{Name: "slots", Arity: 2, Since: "3.0.0", Do: m.namingLeader(m.slotMap(topology.Map.ClusterSlots)),
 			Flags:      command.Loading | command.Stale,
 			Summary:    "Returns the mapping of cluster slots to nodes.",
 			Complexity: "O(1)",
@@ -120,24 +121,24 @@ func (m *member) clusterQuestions() []command.Spec {
 			Flags:      command.Stale | command.NodeLocal,
 			Summary:    "Returns the ID of a node.",
 			Complexity: "O(1)"},
-		{Name: "myshardid", Arity: 2, Since: "7.2.0", Do: m.clustered(m.clusterMyShardID),
+		{Name: "myshardid", Arity: 2, Since: "7.2.0", Do: m.clustered(m.shows(topology.Map.ClusterMyShardID)),
 			Flags:      command.Stale,
 			Summary:    "Returns the shard ID of a node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "replicas", Arity: 3, Since: "5.0.0", Do: m.clustered(m.clusterReplicas),
+		{Name: "replicas", Arity: 3, Since: "5.0.0", Do: m.clustered(m.shows(topology.Map.ClusterReplicas)),
 			Flags:      clusterAdmin,
 			Syntax:     "node-id",
 			Summary:    "Lists the replica nodes of a master node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "slaves", Arity: 3, Since: "3.0.0", Do: m.clustered(m.clusterReplicas),
+		{Name: "slaves", Arity: 3, Since: "3.0.0", Do: m.clustered(m.shows(topology.Map.ClusterReplicas)),
 			Flags:      clusterAdmin,
 			Syntax:     "node-id",
 			Summary:    "Lists the replica nodes of a master node.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "count-failure-reports", Arity: 3, Since: "3.0.0", Do: m.clustered(m.failureReports),
+		{Name: "count-failure-reports", Arity: 3, Since: "3.0.0", Do: m.clustered(m.shows(topology.Map.FailureReports)),
 			Flags:      clusterAdmin | command.NodeLocal,
 			Syntax:     "node-id",
 			Summary:    "Returns the number of active failure reports active for a node.",

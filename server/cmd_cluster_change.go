@@ -7,6 +7,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/server/internal/topology"
 )
 
 // CLUSTER MEET, FORGET and FAILOVER change the cluster. Only the leader can; a follower passes them on to it.
@@ -20,9 +21,9 @@ func (cc *clusterCommands) meet(x *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	for _, sh := range cc.member.reachable() {
+	for _, sh := range cc.member.topology().Reachable() {
 		if sh.Node(cc.member.view.Self) == nil && slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Addr() == n.Addr() }) {
-			return errNodeInShard(sh.Number)
+			return topology.ErrNodeInShard(sh.Number)
 		}
 	}
 	store, ok := cc.member.store.(meetStore)
@@ -60,7 +61,7 @@ func (m *member) parseNode(args [][]byte) (cluster.Node, error) {
 }
 
 func (cc *clusterCommands) forget(x *command.Ctx) error {
-	n, err := cc.member.findNode(x.Args[2])
+	n, err := cc.member.topology().FindNode(x.Args[2])
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (s *Server) info(x *command.Ctx) error {
 }
 
 func (s *Server) infoCluster(b *strings.Builder) {
-	s.member.infoCluster(b)
+	s.member.topology().InfoCluster(b)
 	if s.opts.AlternatePeers != nil {
 		info.Fields(b, "alternate_secret_peers", strings.Join(s.opts.AlternatePeers(), ","))
 	}

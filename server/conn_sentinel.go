@@ -58,11 +58,11 @@ func (s *Server) listenSentinel() error {
 type sentinelGroup member
 
 func (g *sentinelGroup) View() *cluster.View   { return g.view }
-func (g *sentinelGroup) Master() *cluster.Node { return (*member)(g).master() }
+func (g *sentinelGroup) Master() *cluster.Node { return (*member)(g).topology().Master() }
 func (g *sentinelGroup) Votes() (alive, quorum int) {
-	return (*member)(g).alive(), (*member)(g).quorum()
+	return (*member)(g).topology().Alive(), (*member)(g).topology().Quorum()
 }
-func (g *sentinelGroup) Offset(n *cluster.Node) uint64 { return (*member)(g).offset(n) }
+func (g *sentinelGroup) Offset(n *cluster.Node) uint64 { return (*member)(g).topology().Offset(n) }
 func (g *sentinelGroup) FailoverTimeout() time.Duration {
 	return transferTimeouts * (*member)(g).electionTimeout()
 }

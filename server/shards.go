@@ -188,7 +188,7 @@ func (h *shardHost) Moved(client sharding.Client, slot int, to *cluster.Node) er
 	if to == nil {
 		return h.router.moved(c, slot)
 	}
-	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, h.member.hostFor(c, to), h.member.portFor(c, to)))
+	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, h.member.topologyFor(c).HostFor(to), h.member.topologyFor(c).PortFor(to)))
 }
 
 func (h *shardHost) Later(x *command.Ctx, work func() ([]byte, error)) error {

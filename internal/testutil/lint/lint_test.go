@@ -78,6 +78,8 @@ func rooms() []room {
 		{"server/internal/sentinel", []string{"cluster", "command", "internal/base/clock", "server/config", "server/internal/info"}},
 		{"server/internal/account", []string{"command", "engine", "internal/base/clock", "internal/base/namedrow", "server/acl",
 			"server/config", "server/internal/help", "server/internal/listen"}},
+		{"server/internal/topology", []string{"cluster", "command", "engine", "internal/base/slots", "internal/feature/shard", "server/config",
+			"server/internal/info", "server/internal/sharding"}},
 		{"server/internal/output", []string{"internal/base/bigcopy", "server/resp"}},
 		{"server/internal/session", []string{"command", "engine", "internal/feature/trigger", "server/acl"}},
 		{"server/internal/transport", []string{"server/internal/proxy", "server/internal/stats", "server/poll", "server/resp",
