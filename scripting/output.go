@@ -3,19 +3,17 @@ package scripting
 // Writing a script's reply into the output buffer of its client.
 
 import (
-	"strconv"
-
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/scripting/lua"
 )
 
-// output is the client's output buffer while a script's reply is written to it. A script may return the same
+// replyDraft is the client's output buffer while a script's reply is written to it. A script may return the same
 // string a million times. So the reply counts for the script's memory limit, and other clients are served
 // while it is written.
-type output struct {
-	buf  *[]byte // nil if the caller is a script: its values are counted anyway
-	from int     // where the reply begins
-	held int     // bytes counted for it by Keyspace.Hold
+type replyDraft struct {
+	output.Draft     // not begun if the caller is a script: its values are counted anyway
+	held         int // bytes counted for it by Keyspace.Hold
 }
 
 const (
@@ -28,10 +26,8 @@ func (r *Runtime) deliver(c *lua.Call) {
 	if d := r.session; d != nil {
 		d.end()
 	}
-	o := &r.run.output
 	if w, ok := r.run.out.(command.Buffered); ok {
-		o.buf = w.Buffer()
-		o.from = len(*o.buf)
+		r.run.output.Draft = output.Begin(w)
 	}
 	r.reply(r.run.out, c.Arg(1), 0)
 }
@@ -40,14 +36,14 @@ func (r *Runtime) deliver(c *lua.Call) {
 // reply gets too long.
 func (vm *interpreter) room(n int) {
 	vm.state.Work(1)
-	if b := vm.run.output.buf; b != nil && len(*b)+n+frame > cap(*b) {
+	if o := &vm.run.output; o.Begun() && !o.Fits(n+frame) {
 		vm.growOutput(n + frame)
 	}
 }
 
 func (vm *interpreter) growOutput(n int) {
 	o := &vm.run.output
-	size := max(cap(*o.buf)+cap(*o.buf)/4, len(*o.buf)+n)
+	size, own := o.Growth(n)
 	if size <= smallReply {
 		return
 	}
@@ -55,8 +51,8 @@ func (vm *interpreter) growOutput(n int) {
 		vm.state.Stop(errOutput)
 	}
 	old := o.held
-	vm.hold(size - o.from) // there are two buffers until the old one is copied
-	*o.buf = vm.state.GrowBytes(*o.buf, size)
+	vm.hold(own) // there are two buffers until the old one is copied
+	o.Grow(size, vm.state.GrowBytes)
 	vm.hold(-old)
 }
 
@@ -82,9 +78,9 @@ func (vm *interpreter) countHeld() {
 }
 
 // withdraw removes the part of the reply that has been written.
-func (o *output) withdraw(r *Runtime) {
-	if o.buf != nil {
-		*o.buf = (*o.buf)[:o.from]
+func (o *replyDraft) withdraw(r *Runtime) {
+	if o.Begun() {
+		o.TakeBack()
 		r.opt.KS.Hold(-o.held)
 	}
 }
@@ -92,13 +88,12 @@ func (o *output) withdraw(r *Runtime) {
 // replyBulk replies a string. It copies a long one in pieces.
 func (vm *interpreter) replyBulk(out command.Reply, b []byte) {
 	vm.room(len(b))
-	buf := vm.run.output.buf
-	if buf == nil || len(b) <= smallReply {
+	o := vm.run.output.Draft
+	if !o.Begun() || len(b) <= smallReply {
 		out.Bulk(b)
 		return
 	}
-	*buf = append(strconv.AppendInt(append(*buf, '$'), int64(len(b)), 10), "\r\n"...)
-	*buf = append(vm.state.AppendBytes(*buf, b), "\r\n"...)
+	o.Bulk(b, vm.state.AppendBytes)
 }
 
 // replyLine returns a string as one line, and makes room for it in the output.

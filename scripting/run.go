@@ -42,7 +42,7 @@ type run struct {
 	saved    bool // save is set
 	mark     int  // Options.Mark when the run began
 	held     int  // Keyspace.Held when the run began
-	output   output
+	output   replyDraft
 	undo     bool // an error undoes the run's changes
 	function bool // it is a function or custom command
 	explain  bool // SCRIPT EXPLAIN: a dry run that collects effects
@@ -123,7 +123,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 			u.mark = r.opt.Mark()
 		}
 	}
-	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), output{}
+	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), replyDraft{}
 	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
 	u.maxMemory, u.laps, u.starved = lower(r.Limits.MaxMemory, l.maxMemory), 0, false
 	afford := r.afford

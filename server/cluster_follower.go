@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/server/internal/output"
+	"github.com/evald/evald/internal/feature/output"
 )
 
 // following is the part of member that only this file uses.

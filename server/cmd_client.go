@@ -6,9 +6,9 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
-	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 )

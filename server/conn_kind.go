@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/server/internal/output"
+	"github.com/evald/evald/internal/feature/output"
 )
 
 // A clientKind says who is at the other end of a conn.

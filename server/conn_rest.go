@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/acl"
-	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"

@@ -3,8 +3,8 @@ package server
 import (
 	"strings"
 
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/resp"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/feature/live"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/output"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/server/internal/output"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/poll"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/transport"

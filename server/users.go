@@ -2,9 +2,9 @@ package server
 
 import (
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/account"
-	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/stats"
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/feature/output"
 )
 
 const (
@@ -134,21 +135,20 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 	}
 
 	place := placeOf(c.Args)
-	from, touches, messages := len(*out.Buffer()), t.KS.UnitTouches(), t.Messages()
+	written, touches, messages := output.Begin(out), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
 		return err // safe to run again; a record would make every cache hit wait for the disk
 	}
-	buf := out.Buffer()
-	end := len(*buf)
+	failure := output.Begin(out)
 	if err != nil {
 		out.Error(err.Error())
 	}
 	t.scratch = append(binary.LittleEndian.AppendUint64(t.scratch[:0], sum), byte(out.Proto()))
-	if reply := (*buf)[from:]; len(reply) <= maxReply && !out.Full(0) {
+	if reply := written.Bytes(); len(reply) <= maxReply && !out.Full(0) {
 		t.scratch = append(t.scratch, reply...)
 	}
-	*buf = (*buf)[:end] // command.Call writes the error
+	failure.TakeBack() // command.Call writes the error
 	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: max(1, t.KS.Now()), Place: place})
 	return err
 }

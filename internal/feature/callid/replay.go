@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 func replay(out command.Buffered, proto int, stored []byte) error {
 	if len(stored) > 0 && proto == out.Proto() {
 		if !out.Full(len(stored)) {
-			*out.Buffer() = append(*out.Buffer(), stored...)
+			output.Begin(out).Append(stored)
 		}
 		return nil
 	}
@@ -39,7 +40,7 @@ func convert(out command.Buffered, v reply.Value) {
 	case v.Kind == '=':
 		out.BulkString(v.Text[min(len(v.Text), len("txt:")):])
 	case strings.IndexByte("+-:", v.Kind) >= 0:
-		*out.Buffer() = append(append(*out.Buffer(), v.Kind), v.Text+"\r\n"...)
+		output.Begin(out).Append(append([]byte{v.Kind}, v.Text+"\r\n"...))
 	default:
 		out.BulkString(v.Text)
 	}

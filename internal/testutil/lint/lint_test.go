@@ -51,7 +51,7 @@ func rooms() []room {
 			"internal/base/murmur", "internal/base/namedrow", "internal/base/reserved", "internal/base/storeformat",
 			"internal/datatype/jsondoc", "internal/datatype/vectors", "internal/feature/delay", "internal/feature/disclose",
 			"internal/feature/trigger", "internal/lua/luaextra", "internal/lua/luasource", "internal/wire/reply", "scripting/...", structure,
-			"internal/lua/statements",
+			"internal/feature/output", "internal/lua/statements",
 			"github.com/yuin/gopher-lua/...", "github.com/zeebo/xxh3"}},
 		{"persistence/wal", []string{"internal/base/files", "github.com/cespare/xxhash/v2", "github.com/cockroachdb/pebble/v2/vfs"}},
 		{"persistence/raftlog", []string{"internal/base/files", "persistence/wal", "github.com/cockroachdb/pebble/v2/vfs",
@@ -74,13 +74,13 @@ func rooms() []room {
 		{"server/internal/proxy", []string{"internal/base/redial"}},
 		{"server/internal/replication", []string{"command", "engine/...", "internal/base/clock", "internal/base/files", "internal/base/namedrow",
 			"internal/base/tcpconn", "internal/feature/redisrepl", "internal/feature/trigger", "scripting", "server/certs", "server/config",
-			"server/internal/info", "server/internal/output", "server/internal/rdbfile", "server/poll", "server/resp"}},
+			"server/internal/info", "internal/feature/output", "server/internal/rdbfile", "server/poll", "server/resp"}},
 		{"server/internal/sentinel", []string{"cluster", "command", "internal/base/clock", "server/config", "server/internal/info"}},
 		{"server/internal/account", []string{"command", "engine", "internal/base/clock", "internal/base/namedrow", "server/acl",
 			"server/config", "server/internal/help", "server/internal/listen"}},
 		{"server/internal/topology", []string{"cluster", "command", "engine", "internal/base/slots", "internal/feature/shard", "server/config",
 			"server/internal/info", "server/internal/sharding"}},
-		{"server/internal/output", []string{"internal/base/bigcopy", "server/resp"}},
+		{"internal/feature/output", []string{"command", "internal/base/bigcopy", "server/resp"}},
 		{"server/internal/session", []string{"command", "engine", "internal/feature/trigger", "server/acl"}},
 		{"server/internal/transport", []string{"server/internal/proxy", "server/internal/stats", "server/poll", "server/resp",
 			"golang.org/x/sys/unix"}},
@@ -103,7 +103,7 @@ func rooms() []room {
 			"internal/datatype/search", "internal/feature/archive/host", "internal/feature/callid", "internal/feature/delay",
 			"internal/feature/disclose", "internal/feature/live", "internal/feature/redisrepl", "internal/feature/shard/...",
 			"internal/feature/trigger", "internal/feature/tzdata", "internal/wire/reply", "persistence", "scripting", "scripting/check",
-			"internal/lua/keycheck",
+			"internal/feature/output", "internal/lua/keycheck",
 			"scripting/lua", "scripts", "server/...", "github.com/prometheus/client_golang/...", "github.com/prometheus/client_model/...",
 			"golang.org/x/sys/unix"}},
 		{"console", []string{"client/respclient", "command", "internal/feature/trigger", "internal/lua/breaking", "internal/wire/reply",
@@ -221,7 +221,8 @@ func rooms() []room {
 		{"internal/wire/reply", []string{"engine/quote"}},
 		{"internal/wire/safecall", []string{"github.com/redis/go-redis/v9"}},
 		{"internal/wire", nil},
-		{"internal/feature/callid", []string{"command", "engine", "internal/base/fair", "internal/wire/reply", "github.com/zeebo/xxh3"}},
+		{"internal/feature/callid", []string{"command", "engine", "internal/base/fair", "internal/feature/output", "internal/wire/reply",
+			"github.com/zeebo/xxh3"}},
 		{"internal/base/bigcopy", nil},
 		{"internal/base/fair", nil},
 		{"internal/base/rowbatch", []string{"github.com/cockroachdb/pebble/v2/..."}},
@@ -617,6 +618,16 @@ func TestBannedCalls(t *testing.T) {
 				}
 				return true
 			})
+		}
+	}
+}
+
+func TestOnlyItsPackageIndexesTheOutput(t *testing.T) {
+	for _, f := range moduleFiles(t) {
+		for _, access := range []string{".Buffer()", ".Writer().Buf"} {
+			if !f.test && !in(path.Dir(f.path), "internal/feature/output") && bytes.Contains(f.src, []byte(access)) {
+				t.Errorf("%s: %s: use an output.Mark or an output.Draft", f.path, access)
+			}
 		}
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/output"
 )
 
 // Host is what replication uses of the server.
