@@ -44,26 +44,30 @@ func (w *wire) expectResponse(method, want string) {
 	}
 }
 
-func TestHalfClosedRequests(t *testing.T) {
+func TestHalfClosedRequests(t *testing.T) { halfCloseRequests(t, 0) }
+
+// The follower must reach the leader within a second of real time.
+func TestHalfClosedRequestsThroughAFollower(t *testing.T) { halfCloseRequests(t, 1) }
+
+func halfCloseRequests(t *testing.T, i int) {
 	c, nodes := restGroup(t)
-	for i, node := range nodes {
-		for n := range 20 {
-			w := node.raw(fmt.Sprint("GET /incr/n", i))
-			_ = tcpOf(w.conn).CloseWrite()
-			w.expectResponse("GET", fmt.Sprintf(`200 {"result":%d}`, n+1))
-		}
-		w, s := node.raw("GET /blpop/list/0"), c.running(0)
-		var blocked *conn
-		s.await(t, "BLPOP", func() bool {
-			if at := slices.IndexFunc(s.clients.all, func(c *conn) bool { return c.wait.reason == forKey }); at >= 0 {
-				blocked = s.clients.all[at]
-			}
-			return blocked != nil
-		})
+	node := nodes[i]
+	for n := range 20 {
+		w := node.raw("GET /incr/n")
 		_ = tcpOf(w.conn).CloseWrite()
-		w.expectResponse("GET", "503")
-		s.await(t, "its end", func() bool { return blocked.flags&closed != 0 })
+		w.expectResponse("GET", fmt.Sprintf(`200 {"result":%d}`, n+1))
 	}
+	w, s := node.raw("GET /blpop/list/0"), c.running(0)
+	var blocked *conn
+	s.await(t, "BLPOP", func() bool {
+		if at := slices.IndexFunc(s.clients.all, func(c *conn) bool { return c.wait.reason == forKey }); at >= 0 {
+			blocked = s.clients.all[at]
+		}
+		return blocked != nil
+	})
+	_ = tcpOf(w.conn).CloseWrite()
+	w.expectResponse("GET", "503")
+	s.await(t, "its end", func() bool { return blocked.flags&closed != 0 })
 }
 
 func TestHeadOfASubscription(t *testing.T) {
