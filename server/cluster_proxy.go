@@ -53,7 +53,7 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 	switch {
 	case p.member.leader() == nil || p.member.view.Leader == p.member.view.Self:
 		return errPark
-	case c.socket != nil && (c.s.ending.stopped || c.s.ending.draining || c.s.ending.leaving && p.member.handover != nil):
+	case c.socket != nil && (c.s.ending.stopped || c.s.ending.leaving && p.member.handover != nil):
 		return errPark // the process would end before the reply
 	case c.socket == nil && c.kind != relayedClient:
 		return p.router.moved(c, 0) // there is no socket to hand over

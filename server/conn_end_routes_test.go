@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // restGroup returns a group of two, with an HTTP client for each node.
@@ -84,6 +85,8 @@ func TestFollowerFinishesForwardedCommandsAtShutdown(t *testing.T) {
 	leader, follower := c.running(0), c.running(1)
 	writer, idle, blocked, blockedRequest := c.dial(1), c.dial(1), c.dial(1), nodes[1].raw("GET /blpop/list/0")
 	idle.expect("INCR i", "1")
+	late := c.dial(1)
+	late.expect("PING", "PONG")
 	blocked.send("BLPOP list 0")
 	c.hold()
 	writer.send("INCR a")
@@ -93,12 +96,48 @@ func TestFollowerFinishesForwardedCommandsAtShutdown(t *testing.T) {
 	idle.ended()
 	blocked.ended()
 	blockedRequest.expectResponse("GET", "503")
+	late.send("INCR a")
+	late.ended()
+	follower.Do(func() {
+		if why, addr := follower.unready(), follower.Addr(); !strings.Contains(why, "shutting down") || addr != "" {
+			t.Errorf("the follower still invites clients: unready because of %q, listening on %q", why, addr)
+		}
+	})
 	c.release()
 	if got := writer.read(); got != "1" {
 		t.Errorf("INCR = %s, want 1", got)
 	}
 	request.expectResponse("GET", `200 {"result":1}`)
 	<-follower.ending.done
+}
+
+func TestClientThatDoesNotReadDelaysNoShutdown(t *testing.T) {
+	c, _ := restGroup(t)
+	w, follower := c.dial(1), c.running(1)
+	c.dial(0).expect("SETRANGE big 999999 x", "1000000")
+	w.send("MGET" + strings.Repeat(" big", 40))
+	if _, err := w.r.ReadByte(); err != nil {
+		t.Fatal(err)
+	}
+	follower.stop("the test")
+	testwait.For(t, "the follower to end", func() bool { return !follower.Do(func() {}) })
+}
+
+func TestClosedPipelineRunsWholeThroughAFollower(t *testing.T) {
+	c, nodes := restGroup(t)
+	leader := c.running(0)
+	leader.Do(leader.paused.freeze)
+	body := `[["INCR","a"]` + strings.Repeat(`,["INCR","a"]`, 19) + "]"
+	w := newWire(t, dialNet(t, strings.TrimPrefix(nodes[1].url, "http://")))
+	w.sendRaw(fmt.Sprintf("POST /pipeline HTTP/1.1\r\nHost: evald\r\nAuthorization: Bearer app:pw\r\nContent-Length: %d\r\n\r\n%s",
+		len(body), body))
+	leader.await(t, "the pipeline", func() bool {
+		return slices.ContainsFunc(leader.clients.all, func(c *conn) bool { return c.wait.reason == forCheckpoint })
+	})
+	_ = tcpOf(w.conn).CloseWrite()
+	w.expectResponse("POST", `200 [{"error":"UNCONFIRMED`)
+	leader.Do(leader.paused.thaw)
+	c.dial(0).until(`"20"`, "GET a")
 }
 
 func TestLeaderStopsAnOverdueScriptAndHandsOver(t *testing.T) {

@@ -183,9 +183,14 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	if c.request != nil && c.redirectRequest(x, err) {
 		return true
 	}
-	switch err {
-	case nil:
+	if err == nil {
 		return false
+	}
+	if s.ending.draining && c.socket != nil && (err == errRelay || err == route.ErrForward || err == errAsk || err == errPark) {
+		c.dismiss()
+		return true
+	}
+	switch err {
 	case errRelay:
 		err = s.peers.relay(c, x.Args)
 	case route.ErrForward:

@@ -57,6 +57,8 @@ func (s *Server) Trouble() (why string, ok bool) {
 func (s *Server) unready() (why string) {
 	m := &s.member
 	switch {
+	case s.ending.deadline != 0:
+		why = "the server is shutting down"
 	case m.awaitsStore():
 		why = "waiting for the cluster to form, for a snapshot or for the store to open"
 	case s.env.Loading:

@@ -100,7 +100,8 @@ func (s *Server) awaitsScripts() bool {
 	return false
 }
 
-// drain stops the server once the commands that other nodes or goroutines run for its clients have their replies.
+// drain stops the server once the commands that other nodes or goroutines run for its clients have their replies. Meanwhile it starts
+// no more of those (refusedOrRouted), and accepts no connections, so that clients turn to another node.
 func (s *Server) drain() {
 	if !s.ending.draining {
 		return
@@ -108,8 +109,15 @@ func (s *Server) drain() {
 	relays, requests := s.member.relays.Drain(), s.rest.gateway == nil || s.rest.gateway.Drain()
 	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown })
 	scripts := s.busy.depth+s.preempt.depth > 0 && !s.ending.closed.Load()
-	if relays && requests && !tasks && !scripts || s.env.Nanotime() >= s.ending.deadline {
+	switch {
+	case relays && requests && !tasks && !scripts:
 		s.ending.stopped = true
+	case s.env.Nanotime() >= s.ending.deadline:
+		s.opts.Log.Warn("the shutdown leaves commands without a reply", "proxied_clients", s.member.relays.Len())
+		s.ending.stopped = true
+	case len(s.listeners.All) > 0:
+		s.opts.Log.Info("the shutdown waits for the commands in progress", "shutdown-timeout", s.config.ShutdownTimeout)
+		s.listeners.Refuse()
 	}
 }
 

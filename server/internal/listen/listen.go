@@ -248,12 +248,17 @@ func (ls *Set) Close() {
 }
 
 // CloseSentinel closes the sockets of OpenSentinel.
-func (ls *Set) CloseSentinel() {
+func (ls *Set) CloseSentinel() { ls.drop(false) }
+
+// Refuse closes all sockets, for the next server too.
+func (ls *Set) Refuse() { ls.drop(true) }
+
+func (ls *Set) drop(all bool) {
 	ls.All = slices.DeleteFunc(ls.All, func(l *Socket) bool {
-		if l.Sentinel {
+		if all || l.Sentinel {
 			ls.poll.Remove(l.FD)
 			l.close()
 		}
-		return l.Sentinel
+		return all || l.Sentinel
 	})
 }

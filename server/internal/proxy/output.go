@@ -24,6 +24,7 @@ type output struct {
 	socket, client net.Conn     // client is socket, or TLS on it
 	held           atomic.Int64 // bytes of the backlog
 	progress       atomic.Int64 // reads from a leader
+	draining       atomic.Bool
 
 	mu        sync.Mutex
 	changed   sync.Cond
@@ -94,6 +95,7 @@ func (o *output) enqueue(p []byte) {
 func (o *output) send(p []byte) {
 	o.mu.Unlock()
 	defer o.mu.Lock()
+	o.limitWrite()
 	if _, err := o.client.Write(p); err != nil {
 		o.socket.Close()
 	}

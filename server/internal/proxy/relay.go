@@ -343,7 +343,8 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next
 	if err == nil {
 		err = copyBytes(toLeader, r.client)
 	}
-	handedBack := errors.Is(err, os.ErrDeadlineExceeded)                                // or it drains
+	// Drain interrupts the read too.
+	handedBack := errors.Is(err, os.ErrDeadlineExceeded)
 	if c, ok := leader.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element
 		var late <-chan time.Time
 		if !handedBack {

@@ -168,7 +168,7 @@ func (x *exchange) run(list *commands) error {
 		redirected := len(rest) > 0 && rest[0] == Redirect
 		if x.endpoint == transaction && n < total { // nothing has run, unless the reply of EXEC is lost
 			n, out.Bytes = 0, out.Bytes[:0]
-		} else {
+		} else if done+n > 0 || !stuck.IsZero() { // a follower passes all of it on at once
 			window = max(minWindow, 2*n)
 		}
 		if done += n; n > 0 {

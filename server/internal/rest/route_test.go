@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	"net"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +33,7 @@ func TestOnlyRedirectsWithoutProgressTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		run := func(waits []time.Duration) error {
 			x := &exchange{g: &Gateway{Options: Options{Node: &redirectingNode{waits: waits}, Memory: new(Budget)}}, ctx: t.Context()}
-			x.replies = x.newBuffer()
+			x.r, x.replies = new(http.Request), x.newBuffer()
 			var list commands
 			list.add("BLPOP", "list", "0")
 			return x.run(&list)
