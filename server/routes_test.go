@@ -107,7 +107,8 @@ func (f failingOver) Between() {
 	s.Do(func() {
 		exists := func(key string) bool { return s.ks.DB(int(key[0])).Alive([]byte(key[1:])) }
 		stays := func(c *conn) bool {
-			return c.peer.origin.node != 0 && (!c.portable() || c.wait.postponed() || c.wait.block != nil && slices.ContainsFunc(c.wait.block.keys, exists))
+			return c.peer.origin.node != 0 && (!c.portable() || c.wait.postponed() ||
+				c.wait.block != nil && slices.ContainsFunc(c.wait.block.keys, exists))
 		}
 		if waiting = s.waits.count; waiting > 1 || s.busy.depth > 0 || s.paused.until != 0 || slices.ContainsFunc(s.clients.all, stays) {
 			done <- errors.ErrUnsupported

@@ -106,7 +106,7 @@ func (b *Buffer) TakeBack(m Mark) {
 // Discard takes back everything.
 func (b *Buffer) Discard() { b.TakeBack(Mark{}) }
 
-// Limit makes the Writer refuse strings that would take the unsent output above n bytes. It must be set anew after Compact.
+// Limit makes the Writer refuse strings that would take the unsent output above n bytes. It must be set again after Compact.
 func (b *Buffer) Limit(n int) { b.w.Limit = int(b.sent-b.base) + n }
 
 // Overflowed reports whether the limit has left a reply incomplete.
