@@ -339,19 +339,7 @@ func Run(ctx context.Context, o Options) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
-	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				s.stop(context.Cause(ctx).Error())
-				return
-			case sig := <-signals:
-				s.stop(sig.String())
-			case <-s.ending.done:
-				return
-			}
-		}
-	}()
+	go s.stopOn(ctx, signals)
 	defer s.ks.Discard() // Made's callee may keep s while the next server loads the same data
 	return s.Serve()
 }
@@ -411,7 +399,7 @@ func (s *Server) Start() {
 
 // Close stops a started server and returns when everything acknowledged is durable.
 func (s *Server) Close() {
-	s.ending.closed.Store(true)
+	s.ending.hurried.Store(true)
 	s.stop("Close was called")
 	<-s.ending.done
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,7 +17,7 @@ type ending struct {
 	leaving   bool                   // the server is to end, once another node leads
 	draining  bool                   // it only waits for replies from other nodes
 	deadline  int64                  // Nanotime from which on nothing delays it; 0: not set
-	closed    atomic.Bool            // by Close, which waits for no script
+	hurried   atomic.Bool            // by Close or a second SIGINT: it waits for no script
 	stopped   bool
 	save      bool // bring dbfilename up to date before the store closes
 	err       error
@@ -23,6 +25,8 @@ type ending struct {
 	loop      chan error    // takes the loop's result, on whatever goroutine it ends
 	done      chan struct{} // closed when the server has ended
 }
+
+const errShutdownAbort command.Error = "ERR the shutdown in progress cannot be aborted"
 
 // shutdownCmd ends the server. Everything acknowledged is durable, whatever the options are. They are
 // checked as in Redis, and a busy script can be ended with NOSAVE only.
@@ -40,6 +44,9 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	}
 	if seen["abort"] && len(seen) > 1 || seen["save"] && seen["nosave"] {
 		return command.ErrSyntax
+	}
+	if seen["abort"] && s.ending.deadline != 0 {
+		return errShutdownAbort
 	}
 	if seen["abort"] {
 		return command.Error("ERR No shutdown in progress.")
@@ -62,12 +69,34 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	return nil
 }
 
+// stopOn runs on its own goroutine, and asks the loop to end at a signal or when ctx ends. One signal may do both.
+func (s *Server) stopOn(ctx context.Context, signals <-chan os.Signal) {
+	for cancelled, interrupted := ctx.Done(), false; ; {
+		select {
+		case <-cancelled:
+			cancelled = nil
+			s.stop(context.Cause(ctx).Error())
+		case sig := <-signals:
+			if sig == os.Interrupt && interrupted { // as in Redis. SIGTERM does not count: a supervisor passes Ctrl-C on as one
+				s.ending.hurried.Store(true)
+			}
+			interrupted = interrupted || sig == os.Interrupt
+			if ctx.Err() == nil {
+				s.stop(sig.String())
+			}
+		case <-s.ending.done:
+			return
+		}
+	}
+}
+
 // stopRequested acts on a signal or on Close.
 func (s *Server) stopRequested() {
 	first := s.ending.deadline == 0
 	if s.limitShutdown(false); s.awaitsScripts() {
 		if first {
-			s.opts.Log.Info("the shutdown waits for a script: SHUTDOWN NOSAVE stops it", "shutdown-timeout", s.config.ShutdownTimeout)
+			s.opts.Log.Info("the shutdown waits for a script: SHUTDOWN NOSAVE or a second Ctrl-C stops it",
+				"shutdown-timeout", s.config.ShutdownTimeout)
 		}
 		return
 	}
@@ -91,7 +120,7 @@ func (s *Server) awaitsScripts() bool {
 	switch {
 	case s.busy.depth+s.preempt.depth == 0 || s.busy.console != nil:
 		return false
-	case !s.ending.closed.Load() && s.env.Nanotime() < s.ending.deadline:
+	case !s.ending.hurried.Load() && s.env.Nanotime() < s.ending.deadline:
 		return true
 	case s.busy.depth == 0 && s.member.inCluster() && s.member.leads:
 		s.scripts.Stop()
@@ -108,7 +137,7 @@ func (s *Server) drain() {
 	}
 	relays, requests := s.member.relays.Drain(), s.rest.gateway == nil || s.rest.gateway.Drain()
 	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown })
-	scripts := s.busy.depth+s.preempt.depth > 0 && !s.ending.closed.Load()
+	scripts := s.busy.depth+s.preempt.depth > 0 && !s.ending.hurried.Load()
 	switch {
 	case relays && requests && !tasks && !scripts:
 		s.ending.stopped = true
