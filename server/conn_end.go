@@ -1,6 +1,6 @@
 package server
 
-// How a connection ends from the client's side. What it has sent still runs, up to the first command whose wait does not survive that
+// How a connection ends. What its client has sent still runs after a close, up to the first command whose wait does not survive that
 // (conn_wait.go). Redis would have run those commands before it saw the end, so clients such as `nc -N` and ioredis rely on it.
 //
 //	inputEnded   a half close, or a close that looks like one: the replies are still sent
@@ -76,6 +76,23 @@ func (l *clients) windDown(c *conn) {
 		c.s.waits.remove(c)
 		c.dismiss()
 	}
+}
+
+// finishOutput dismisses the clients whose replies the last turn of a shutdown could not send. It reports whether all of them have
+// taken those, or have stopped reading.
+func (l *clients) finishOutput() (done bool) {
+	done = true
+	for _, c := range l.all {
+		if c.unsent() <= keepOutput && !c.awaitsRoom() || c.class() != config.ClassNormal || c.executing() || c.wait.rule().delaysShutdown {
+			continue
+		}
+		if c.flags&closeAfter == 0 {
+			c.active = l.clock.Uptime
+			c.dismiss()
+		}
+		done = done && l.clock.Uptime-c.active > halfClosedTimeout
+	}
+	return done
 }
 
 // endIfIdle applies the timeouts. As in Redis, a client is not idle while it waits for the server, for whatever reason, or takes output.

@@ -31,7 +31,6 @@ func (s *Server) declarePhases() []phase {
 		s.waits.retryPhase(),
 		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
 		{in: running, step: s.stopIfAsked},
-		{in: always, step: s.drain, deadline: func() int64 { return s.dueSoon(false, s.ending.draining) }},
 		{in: running, step: s.housekeeping.run, deadline: func() int64 { return s.housekeeping.next }, close: func() { s.gc.Close() }},
 		{in: nested, step: s.refuseOverdue},
 		{in: running, step: s.sched.resume, deadline: s.resumeDeadline},
@@ -50,6 +49,9 @@ func (s *Server) declarePhases() []phase {
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 		s.live.phase(),
+
+		// A shutdown ends here, so that the last turn starts no script that it would have to stop.
+		{in: always, step: s.drain, deadline: func() int64 { return s.dueSoon(false, s.ending.draining) }},
 
 		// The commit, and what must follow it.
 		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},

@@ -15,9 +15,9 @@ import (
 type ending struct {
 	quit      atomic.Pointer[string] // why another goroutine asks the loop to end
 	leaving   bool                   // the server is to end, once another node leads
-	draining  bool                   // it only waits for replies from other nodes
+	draining  bool                   // it only waits for the commands in progress
 	deadline  int64                  // Nanotime from which on nothing delays it; 0: not set
-	hurried   atomic.Bool            // by Close or a second SIGINT: it waits for no script
+	hurried   atomic.Bool            // by Close or a second SIGINT: it waits for no script or reader
 	stopped   bool
 	save      bool // bring dbfilename up to date before the store closes
 	err       error
@@ -129,17 +129,17 @@ func (s *Server) awaitsScripts() bool {
 	return false
 }
 
-// drain stops the server once the commands that other nodes or goroutines run for its clients have their replies. Meanwhile it starts
-// no more of those (refusedOrRouted), and accepts no connections, so that clients turn to another node.
+// drain stops the server once the commands in progress have their replies. Meanwhile it sends none to other nodes (refusedOrRouted), and
+// accepts no connections, so that clients turn to another node.
 func (s *Server) drain() {
 	if !s.ending.draining {
 		return
 	}
 	relays, requests := s.member.relays.Drain(), s.rest.gateway == nil || s.rest.gateway.Drain()
 	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown })
-	scripts := s.busy.depth+s.preempt.depth > 0 && !s.ending.hurried.Load()
+	sent, scripts := s.clients.finishOutput(), s.busy.depth+s.preempt.depth > 0
 	switch {
-	case relays && requests && !tasks && !scripts:
+	case relays && requests && !tasks && (sent && !scripts || s.ending.hurried.Load()):
 		s.ending.stopped = true
 	case s.env.Nanotime() >= s.ending.deadline:
 		s.opts.Log.Warn("the shutdown leaves commands without a reply", "proxied_clients", s.member.relays.Len())

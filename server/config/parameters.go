@@ -24,7 +24,7 @@ func network(v *Values) []Parameter {
 		{Name: "timeout", Default: "0", Value: Int{To: &v.Timeout, Max: maxInt32},
 			Summary: "Closes a connection that is idle for this many seconds; 0 for never."},
 		{Name: "shutdown-timeout", Default: "10", Value: Int{To: &v.ShutdownTimeout, Max: maxInt32},
-			Summary: "Seconds for which a shutdown waits for running scripts, and for the replies to commands that were sent to other nodes."},
+			Summary: "Seconds for which a shutdown waits for running scripts, for commands at other nodes, and for clients to read replies."},
 		{Name: "tcp-keepalive", Default: "300", Value: Int{To: &v.TCPKeepalive, Max: maxInt32},
 			Summary: "Seconds after which an idle TCP connection is probed; 0 for never."},
 		{Name: "redis-version", Default: "8.8", Value: Enum{&v.RedisVersion, []string{"8.8", "7.4"}}, Mode: Immutable,
