@@ -7,7 +7,6 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/server/internal/gctuner"
 )
 
@@ -39,9 +38,8 @@ func TestScriptsStopBelowTheCgroupLimit(t *testing.T) {
 	c.expect(`EVAL "for i = 1, 300 do string.rep('x', 1e6) end return 1" 0`, "1") // garbage is collected
 
 	debug.FreeOSMemory()
-	before := gctuner.ReadHeap().Allocated
 	suspended := startSlow(t, s, kept, "return #s")
-	proctest.Await(t, "the script's string", func() bool { return gctuner.ReadHeap().Allocated > before+6e7 })
+	c.untilContains("pubsub|numsub", "INFO commandstats", 1) // its string is complete
 	stopped("beside a suspended script", c.do(`EVAL "`+kept+`" 0`))
 	if got := suspended.end(); got != "70000000" {
 		t.Error(got)
