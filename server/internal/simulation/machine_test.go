@@ -223,8 +223,11 @@ func (p *process) stop() {
 func (p *process) kill(percent int) {
 	p.disconnect(segment{reset: true})
 	p.files.Lock()
-	p.world.machines[p.index].disk = copyDisk(p.disk, percent, p.world.seed)
+	left := copyDisk(p.disk, percent, p.world.seed)
 	p.files.Unlock()
+	p.world.net.mu.Lock()
+	p.world.machines[p.index].disk = left
+	p.world.net.mu.Unlock()
 	p.world.running.Go(p.stop)
 }
 
