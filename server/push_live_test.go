@@ -338,14 +338,14 @@ func TestLiveSlowSubscriber(t *testing.T) {
 		for w.stat("live_runs") == runs {
 		}
 	}
-	n := 0
-	for ; w.stat("live_slow_subscribers") == 0; n++ {
-		write(n)
-	}
-	sent := w.stat("live_messages")
-	for range 10 {
+	// A subscriber also counts as slow for a moment while an I/O thread has its output.
+	n, sent := 0, w.stat("live_messages")
+	for skipped := 0; skipped < 10 || w.stat("live_slow_subscribers") == 0; skipped++ {
 		n++
 		write(n)
+		if now := w.stat("live_messages"); now != sent {
+			sent, skipped = now, -1
+		}
 	}
 	for range sent - 1 {
 		sub.message()
