@@ -348,6 +348,11 @@ func (r *run) awaitService(ctx context.Context, fault string) {
 	r.wait("writes do not resume after "+fault, func() error { return errorIf(acked() < want && ctx.Err() == nil) })
 }
 
+// awaitVoters waits until every node votes. One that was wiped answers before it does.
+func (r *run) awaitVoters() {
+	r.wait("the cluster is not whole", func() error { return r.eachGroup(whole) })
+}
+
 // victim is the leader every other time.
 func (r *run) victim() *node {
 	if r.rng.IntN(2) == 0 {
@@ -434,6 +439,7 @@ func (r *run) faults() map[string]fault {
 			}, nil
 		},
 		"lose a majority": func(n *node) (func(), error) { // n returns with a write that the survivor may lack
+			r.awaitVoters() // n and the survivor must elect a leader
 			other := r.nodes[(n.index+1)%machines]
 			other.kill()
 			rest(r.t.Context(), r.some(time.Second))
@@ -481,7 +487,7 @@ func (r *run) faults() map[string]fault {
 			return nothing, nil
 		},
 		"wipe": func(n *node) (func(), error) { // one of three: the two others must have everything
-			r.wait("the cluster is not whole", func() error { return r.eachGroup(whole) })
+			r.awaitVoters()
 			n.kill()
 			n.wipe(r.t)
 			return start(n), nil
