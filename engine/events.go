@@ -45,6 +45,7 @@ type Event struct {
 type Events struct {
 	Selected EventClass
 	list     []Event
+	reported int     // during EachEvent: the position of the current event, plus 1
 	fields   []Event // during EachEvent: the part of list with the fields of the current event
 }
 
@@ -72,11 +73,20 @@ func (ks *Keyspace) EachEvent(f func(e Event, key []byte)) {
 	ev, first := &ks.events, 0
 	for i, e := range ev.list {
 		if e.Class != eventField {
-			ev.fields, first = ev.list[first:i], i+1
+			ev.fields, ev.reported, first = ev.list[first:i], i+1, i+1
 			f(e, ks.span(e.key))
 		}
 	}
-	ev.list, ev.fields = ev.list[:0], nil
+	ev.list, ev.fields, ev.reported = ev.list[:0], nil, 0
+}
+
+// EventPosition orders other things among the events of the running unit. During EachEvent it returns the position of the current event.
+// Otherwise it returns a number that exceeds the positions of all events so far, and none of a later one.
+func (ks *Keyspace) EventPosition() int {
+	if ks.events.reported > 0 {
+		return ks.events.reported - 1
+	}
+	return len(ks.events.list)
 }
 
 // EachEventField calls f for the hash fields of the event that EachEvent is reporting.

@@ -20,6 +20,7 @@ type Store struct {
 
 	notify  func()
 	durable atomic.Uint64
+	applied atomic.Uint64
 	lease   atomic.Int64 // time until which the server may answer reads alone, 0: not at all
 	excess  atomic.Int64
 }
@@ -46,6 +47,7 @@ func (n *Node) Attach() (*Store, error) {
 // or writers may continue.
 func (s *Store) publish() bool {
 	s.lease.Store(s.n.core.leaseEnd())
+	s.applied.Store(s.n.core.lead.lastApplied) // before durable
 	excess := s.n.core.excess()
 	relieved := s.excess.Swap(excess) > excess
 	if d := s.n.core.lead.durable; d != s.durable.Load() {
@@ -108,6 +110,9 @@ func (s *Store) CommitInBackground(seq uint64) {
 
 // Durable returns the newest turn that a majority has. Any goroutine may call it.
 func (s *Store) Durable() uint64 { return s.durable.Load() }
+
+// Applied returns the newest committed entry that the keyspace has. On the leader it covers all turns up to Durable.
+func (s *Store) Applied() uint64 { return s.applied.Load() }
 
 // Notify names the function to call when Durable has advanced or there is a new View.
 func (s *Store) Notify(f func()) {

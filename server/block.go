@@ -93,6 +93,9 @@ func (c *conn) beginWait(x *command.Ctx, b command.Block) {
 	if b.Wait == 0 && b.Deadline != 0 {
 		b.Wait = max(1, b.Deadline-x.KS.Now())
 	}
+	if b.Wait != 0 && c.Deadline != 0 {
+		b.Wait = min(b.Wait, max(1, c.Deadline-s.clock.Millis))
+	}
 	if b.Wait != 0 {
 		t.timers.set(&w.deadline, s.clock.Uptime+min(b.Wait, math.MaxInt64-s.clock.Uptime))
 	}
@@ -127,6 +130,16 @@ func (t *waits) remove(c *conn) {
 	t.count--
 	t.countClaims(w, -1)
 	c.wait = waitState{}
+}
+
+// suspend ends the wait of a command that must run again elsewhere, and returns its arguments, or nil. The session keeps its deadline.
+func (t *waits) suspend(c *conn) (args [][]byte) {
+	args = c.wait.args
+	if w := c.wait.block; w != nil && w.deadline.at != 0 {
+		c.Deadline = t.clock.Millis + min(w.deadline.at-t.clock.Uptime, math.MaxInt64-t.clock.Millis)
+	}
+	t.remove(c)
+	return args
 }
 
 // goneKeys returns the number of keys whose deletion would wake a blocked client.

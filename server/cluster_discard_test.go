@@ -114,28 +114,6 @@ func TestReplyWaitsForTheWritesBehindLuaState(t *testing.T) {
 	}
 }
 
-func TestSteppingDownClosesSubscribersOfEvents(t *testing.T) {
-	c := newFakeCluster(t, 2, nil)
-	c.dial(0).until("OK", "CONFIG SET notify-keyspace-events KEA")
-	subscribe := func(lines ...string) (list []*wire) {
-		for _, line := range lines {
-			list = append(list, c.dial(0))
-			list[len(list)-1].do(line)
-		}
-		return list
-	}
-	closed := subscribe("SUBSCRIBE __keyevent@0__:expired", "SUBSCRIBE __keyspace@0__:k", "SUBSCRIBE __subkeyspace@0__:k",
-		"PSUBSCRIBE __key*__:*", "PSUBSCRIBE __keyevent@*__:set", "PSUBSCRIBE *:expired", "PSUBSCRIBE _[_]keyspace@0__:k")
-	kept := subscribe("SUBSCRIBE __news", "PSUBSCRIBE __n*", "PSUBSCRIBE __")
-	c.depose0()
-	for _, w := range closed {
-		w.ended()
-	}
-	for _, w := range kept {
-		w.expect("PING", `["pong" ""]`)
-	}
-}
-
 func TestModesMoveOrCloseAtAFailover(t *testing.T) {
 	c := newFakeCluster(t, 3, nil)
 	c.dial(0).until("OK", "SET k v")

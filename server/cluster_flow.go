@@ -113,7 +113,8 @@ func (c *conn) delayed() bool { return c.wait.reason == forOwnCommit || c.wait.r
 
 // paceInput stops reading from a client that has enough commands waiting, and resumes later. The rest then waits in the client's socket.
 func (l *clients) paceInput(c *conn) {
-	full := c.in.Pending() >= readSize && (c.delayed() || c.flags&isResumed != 0 && (c.inputPaused || c.socket == nil))
+	full := c.in.Pending() >= readSize && (c.delayed() || c.wait.reason == forStream ||
+		c.flags&isResumed != 0 && (c.inputPaused || c.socket == nil))
 	if full == c.inputPaused {
 		return
 	}

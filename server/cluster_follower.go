@@ -13,6 +13,7 @@ package server
 // A leader's keyspace is ahead of the commit index. No client has seen that (gate.go). What else remembers it ends with the leadership:
 //
 //   - a client that has written or read it, also without a reply or in a command that now blocks, is closed
+//   - subscribers are closed, because the events of writes that may yet commit are lost (cluster_subscribers.go)
 //   - libraries that keep state in Lua are loaded again
 //   - live queries, the stream to Redis replicas and slot moves end (setLeads, sharding.Shard.Resign)
 //   - users, parameters, scripts, indexes, call ids, jobs, WATCH and client tracking follow the repaired rows, as on any follower
@@ -33,6 +34,9 @@ type following struct {
 	applier *engine.Applier // nil on the leader
 	rest    bool            // more committed entries are waiting to be applied
 	term    uint64          // in which this node became the leader
+
+	applied  uint64 // the newest log entry whose unit has ended
+	applying bool   // the keyspace events of that unit are being published
 }
 
 // A repairStore is a ClusterStore that can undo uncommitted turns.
@@ -57,7 +61,7 @@ func (s *Server) updateRole() {
 		s.ending.err, s.ending.stopped = err, true
 		return
 	}
-	if m.view.Elected && !m.rest && s.clock.MayLead(s.ks, engine.TimeWindow) && m.store.Lead() {
+	if m.view.Elected && !m.rest && s.group.MayLead() && s.clock.MayLead(s.ks, engine.TimeWindow) && m.store.Lead() {
 		s.becomeLeader()
 	}
 }
@@ -69,13 +73,18 @@ func (s *Server) apply(f func(*engine.Applier) error) error {
 		m.applier = s.ks.NewApplier()
 		m.applier.EndUnit = func() {
 			s.scripts.Changed()
+			m.applying = true
 			s.endUnit(nil, output.Mark{})
+			m.applying = false
 		}
 	}
 	m.applier.Begin()
 	err := f(m.applier)
 	if end := m.applier.End(); err == nil {
 		err = end
+	}
+	if s.group.indexed != nil {
+		m.applied = s.group.indexed.Applied()
 	}
 	return err
 }
@@ -84,6 +93,7 @@ func (s *Server) becomeLeader() {
 	m := &s.member
 	m.applier, m.term = nil, m.view.Term
 	s.setLeads(true)
+	s.group.Lead(m.term)
 	if s.shards.Enabled() {
 		s.shards.Lead()
 	}
@@ -104,6 +114,7 @@ func (s *Server) stepDown() {
 	if clean {
 		s.acknowledge()
 	}
+	s.group.resign(clean)
 	for _, c := range slices.Clone(s.clients.all) {
 		s.releaseClient(c)
 	}
@@ -129,18 +140,14 @@ func (s *Server) releaseClient(c *conn) {
 	case c.out.Saw() > s.gate.durable: // the outcome of its command is unknown
 		s.clients.flush(c)
 		s.clients.close(c)
-	case c.awaitsEvents() && (s.member.modeOf(c) != modeCluster || c.socket == nil): // only the leader has them
-		c.dismiss()
 	case c.wait.rule().survivesStepDown, c.peer.actsFor != 0:
-	case c.kind.isPeer(): // its session has not arrived yet
+	case c.kind.isPeer(): // a link, or its session has not arrived yet
 	case c.peer.origin.node != 0 && c.portable():
-		s.peers.handBack(c, c.wait.args)
+		s.peers.handBack(c, s.waits.suspend(c))
 	case c.kind == relayedClient: // its follower takes it to the new leader when it reconnects
 		c.dismiss()
 	case c.wait.block != nil: // it continues to wait at the new leader
-		args := c.wait.args
-		s.waits.remove(c)
-		s.router.park(c, args)
+		s.router.park(c, s.waits.suspend(c))
 	}
 }
 

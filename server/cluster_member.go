@@ -34,7 +34,6 @@ type member struct {
 	handover   *handover        // nil: none is under way
 	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in
 	handBacks  sync.WaitGroup   // of clients on their way back to a follower
-	links      map[uint64]*conn // to the servers of other nodes, for messages; nil while one is being dialled
 }
 
 // joinCluster looks at the cluster for the first time if the store belongs to one.
@@ -44,7 +43,8 @@ func (s *Server) joinCluster() {
 		s.member.leads = true
 		return
 	}
-	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
+	s.member.store, s.member.view = store, store.View()
+	s.group.join(store)
 	s.member.relays.Dial = func(node uint64) (net.Conn, error) { return s.peers.dialNode(store, node) }
 	s.member.relays.CatchUp = store.ReadIndex
 	s.flow.store, _ = store.(linkedStore)
@@ -72,6 +72,7 @@ func (s *Server) refreshView() {
 	if view := s.member.store.View(); view != s.member.view {
 		s.member.view = view
 		s.viewChanged()
+		s.group.viewChanged()
 	}
 }
 

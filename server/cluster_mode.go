@@ -156,15 +156,3 @@ func (m *member) namingLeader(do command.Handler) command.Handler {
 		return do(x)
 	})
 }
-
-// sendEvent publishes a keyspace event on the channel h.event. A follower applies rows, and so knows only some events. In the modes whose
-// subscribers stay on followers, those get all of them from the leader instead. In auto, a program may subscribe on every node.
-func (h *hub) sendEvent(payload []byte) {
-	if mode := h.member.config.ClusterClientMode; h.member.inCluster() && (mode == modeSentinel || mode == modeCluster) {
-		if !h.member.leads {
-			return
-		}
-		h.forwardToGroup("PUBLISH", &message{channel: h.event, payload: payload})
-	}
-	h.publish(h.event, payload)
-}

@@ -104,20 +104,8 @@ func TestClusterClientsWaitForMoved(t *testing.T) {
 	}
 }
 
-// Programs of earlier releases subscribe on every node, and must not get an event from each.
-func TestDefaultModeForwardsNoEvents(t *testing.T) {
-	c := newClusterInMode(t, "cluster-redirect", "always")
-	leader, listener := c.dial(0), c.dial(1)
-	testwait.For(t, "the links", func() bool { return strings.Count(leader.do("CLUSTER LINKS"), `"to"`) == 2 })
-	listener.do("SUBSCRIBE __keyevent@0__:expired")
-	leader.do("SET short v PX 1")
-	leader.until("0", "EXISTS short")
-	leader.do("PUBLISH __keyevent@0__:expired end")
-	listener.reads(`["message" "__keyevent@0__:expired" "end"]`)
-}
-
 func TestFollowersPublishEachEventOnce(t *testing.T) {
-	for _, mode := range []string{modeStandalone, modeSentinel, modeCluster} {
+	for _, mode := range []string{modeAuto, modeStandalone, modeSentinel, modeCluster} {
 		c := newClusterInMode(t, "cluster-client-mode", mode)
 		leader, listener := c.dial(0), c.dial(1)
 		leader.do("HELLO 2 RAFT")

@@ -35,10 +35,9 @@ type peers struct {
 	configs     *configCommands
 	connections *connectionCommands
 	flow        *backpressure
-	hub         *hub
+	group       *groupStream
 	inbox       *inbox
 	member      *member
-	pushes      *outbox
 	router      *router
 	specs       *special
 	waits       *waits
@@ -64,11 +63,17 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 		p.clients.close(c) // what it has begun here cannot continue elsewhere
 		return nil
 	}
+	p.startRelay(c, args)
+	return nil
+}
+
+// startRelay gives the socket of a portable client to a new relay. args is as for remainingInput.
+func (p *peers) startRelay(c *conn, args [][]byte) {
 	socket, client, err := c.socket.Release()
 	if err != nil {
 		p.log.Warn("proxy a client to the leader", "error", err)
 		p.clients.close(c)
-		return nil
+		return
 	}
 	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Sendable()), Input: c.remainingInput(args)}
 	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(p.member.view.Self), decimal(c.id), []byte(c.laddr),
@@ -76,14 +81,13 @@ func (p *peers) relay(c *conn, args [][]byte) error {
 	standIn := c.standIn()
 	standIn.proxied.relay = p.member.relays.Start(standIn, h)
 	p.clients.close(c)
-	return nil
 }
 
 func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
 
 // remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
 func (c *conn) remainingInput(args [][]byte) []byte {
-	input := appendCall(nil, c.Introduce()...)
+	input := appendCall(c.peer.subscriptions, c.Introduce()...)
 	if args != nil {
 		input = appendCall(input, args...)
 	}
@@ -100,6 +104,9 @@ func (c *conn) portable() bool {
 // handBack returns a portable client to its relay. args is as for remainingInput.
 func (p *peers) handBack(c *conn, args [][]byte) {
 	p.member.handBacks.Add(1)
+	if c.peer.subscriptions != nil {
+		p.group.stampMessages(c)
+	}
 	c.stream().HandBack(c.out.Sendable(), c.remainingInput(args), p.member.handBacks.Done)
 	c.out.Sent(c.out.Unsent())
 	c.flags |= closeAfter

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/session"
 )
@@ -20,7 +20,7 @@ import (
 // command says what the connection is for:
 //
 //	CLIENT user db proto name lib-name lib-ver address [TLS]    what follows comes from this client of the other node
-//	MESSAGES node                                               what follows are PUBLISH and SPUBLISH, without replies
+//	MESSAGES node                                               a link for messages: see package pubsub
 //
 // Servers since 0.5.0 also know these. The first two precede CLIENT.
 //
@@ -28,6 +28,8 @@ import (
 //	FOR id                                 one command of a client that this node proxies follows (cluster_local.go)
 //	PROXIED node                           asks for the clients that this node serves for that one
 //	REST token address local-address n     the commands of an HTTP request follow (conn_rest.go)
+//
+// Since 0.7.0, CLIENT and REST may also follow the SUBSCRIPTIONS of a client that moves (cluster_subscribers.go).
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
@@ -45,7 +47,7 @@ func (p *peers) acceptNode(nc net.Conn) {
 			c.transport.Close(true)
 			return false
 		}
-		c.kind = newPeer
+		c.kind, c.in.Unauthenticated = newPeer, false
 		p.clients.add(c)
 		return true
 	})
@@ -57,7 +59,7 @@ func sharesSocket(nc net.Conn) bool {
 	return ok
 }
 
-// fromNode handles what another server says.
+// fromNode handles the handshake of another server.
 func (p *peers) fromNode(c *conn, args [][]byte) {
 	at := func(i int) uint64 {
 		n, _ := strconv.ParseUint(string(args[i]), 10, 64)
@@ -68,35 +70,29 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 		c.peer.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
 		p.clients.renumber(c, c.peer.origin.id)
-	case c.kind == newPeer && len(args) == 5 && kind == rest.Handshake:
+	case len(args) >= 2 && kind == pubsub.Subscriptions && p.member.inCluster():
+		c.peer.resumes = cloneArgs(args)
+	case c.peer.resumes != nil && p.group.awaitsLeader(c, args):
+	case len(args) == 5 && kind == rest.Handshake:
 		queued, _ := strconv.Atoi(string(args[4]))
 		c.kind = directClient
 		c.beginRequest(&rest.Client{Token: string(args[1]), Addr: string(args[2]), LocalAddr: string(args[3]), Queued: queued})
-	case c.kind == newPeer && len(args) == 2 && kind == "FOR":
+	case len(args) == 2 && kind == "FOR":
 		c.peer.actsFor = at(1)
-	case c.kind == newPeer && len(args) == 2 && kind == "PROXIED":
+	case len(args) == 2 && kind == "PROXIED":
 		p.describeProxied(c, at(1))
-	case c.kind == peerLink && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
-		p.pushes.immediately(func() {
-			if kind == "PUBLISH" {
-				p.hub.publish(args[1], args[2])
-			} else {
-				p.hub.publishShard(args[1], args[2])
-			}
-		})
-	case c.kind == newPeer && len(args) == 2 && kind == "MESSAGES":
-		c.kind = peerLink
-		c.Name = string(args[1])
-		if c.peer.forwarded {
-			p.clients.replaceLink(c)
-		}
-	case c.kind == newPeer && kind == session.Introduction && p.introduce(c, args):
+	case len(args) == 2 && kind == pubsub.Greeting:
+		p.group.accept(c, string(args[1]))
+	case kind == session.Introduction && p.introduce(c, args):
 		c.kind = relayedClient
 		if c.peer.actsFor != 0 {
 			p.member.actFor(c)
 		}
 	default:
 		p.clients.close(c)
+	}
+	if c.peer.resumes != nil && c.kind != newPeer {
+		p.group.resume(c)
 	}
 }
 
@@ -157,73 +153,4 @@ func (p *peers) ask(store ClusterStore, node uint64, question []byte, timeout ti
 	}
 	defer nc.Close()
 	return forward.Exchange(tcpconn.WithProgress(nc, timeout), question)
-}
-
-// forward sends a message to the clients of all other nodes, when the running unit is durable.
-func (h *hub) forward(kind string, channel, payload []byte) {
-	m := message{channel: channel, payload: payload}
-	if h.replicas != nil {
-		h.replicas.usage.queued = 0 // no output limit applies
-		h.pushes.send(h.replicas, kind, "", &m)
-	}
-	if h.otherShards != nil && kind == "PUBLISH" {
-		h.pushes.send(h.otherShards(), kind, "", &m)
-	}
-	h.forwardToGroup(kind, &m)
-}
-
-// forwardToGroup is forward for the other nodes of this Raft group.
-func (h *hub) forwardToGroup(kind string, m *message) {
-	for _, c := range h.member.links {
-		if c != nil {
-			h.pushes.send(c, kind, "", m)
-		}
-	}
-}
-
-// linkTo reports whether this node has dialled c.
-func (m *member) linkTo(c *conn) bool {
-	for _, l := range m.links {
-		if l == c {
-			return true
-		}
-	}
-	return false
-}
-
-// keepLinks keeps a connection for messages to every other node. The loop calls it ten times a second.
-func (p *peers) keepLinks() {
-	m := p.member
-	if m.store == nil || p.env.Loading {
-		return
-	}
-	for id, c := range m.links {
-		if c != nil && c.flags&closed != 0 {
-			delete(m.links, id)
-		}
-	}
-	for _, n := range m.view.Nodes {
-		if _, has := m.links[n.ID]; n.ID != m.view.Self && n.Alive && !has {
-			m.links[n.ID] = nil
-			go p.dialLink(m.store, n)
-		}
-	}
-}
-
-// dialLink opens the connection for messages to a node.
-func (p *peers) dialLink(store ClusterStore, n cluster.Node) {
-	nc, err := store.Dial(n.ID)
-	if err != nil {
-		p.inbox.post(func() { delete(p.member.links, n.ID) })
-		return
-	}
-	p.serveStream(nc, func(c *conn) bool {
-		c.kind, c.shared = peerLink, sharesSocket(nc)
-		p.clients.add(c)
-		c.Name = n.Name()
-		c.out.Append(appendCall(nil, []byte("MESSAGES"), []byte(p.member.name())))
-		p.clients.wrote(c)
-		p.member.links[n.ID] = c
-		return true
-	})
 }

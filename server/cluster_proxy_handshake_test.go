@@ -36,19 +36,11 @@ func TestPublishReachesEveryNode(t *testing.T) {
 	leader.do("PUBLISH news c")
 	c.hold()
 	c.waits(leader, "EXEC")
-	follower.do("PUBLISH news d") // overtakes c, which is not committed
-	for i, w := range subscribers[1:] {
-		if got := w.read(); got != `["message" "news" "d"]` {
-			t.Errorf("node %d: %s", i+1, got)
-		}
-	}
 	c.release()
 	leader.read()
-	for i, w := range subscribers[1:] {
-		if got := w.read(); got != `["message" "news" "c"]` {
-			t.Errorf("node %d: %s", i+1, got)
-		}
-	}
+	follower.do("PUBLISH news d")
+	hear("c")
+	hear("d")
 }
 
 // TestFollowerAsksLeader: what all nodes share can be changed at any of them, with the client's rights.

@@ -8,7 +8,8 @@ import "github.com/evald/evald/command"
 // wait until a majority has confirmed that this node still leads. That is a commit, possibly one without rows.
 //
 // A follower is a few ms behind. With cluster-reads quorum it asks the leader how far the log is committed, and runs the
-// command when it has all of that. One question serves every command that has arrived before it.
+// command when it has all of that. One question serves every command that has arrived before it. It does the same while
+// it lacks a write whose message it has passed to a proxied subscriber.
 
 const errConfirm command.Error = "run the command when the leader has said how far the log is committed"
 
@@ -35,7 +36,8 @@ func (rt *router) confirmReads() bool {
 // readConfirmed returns errConfirm if a follower must ask the leader before it runs the command.
 func (rt *router) readConfirmed(c *conn, x *command.Ctx) error {
 	reads := x.Spec.Flags&command.ReadOnly != 0 || x.Spec.Group == command.GroupScripting || x.Spec == rt.specs.exec
-	if rt.config.ClusterReads != "quorum" || !reads || c.Tx.Open && x.Spec != rt.specs.exec {
+	behind := rt.member.relays.Stamp() > rt.member.applied // it has passed on a message whose write it lacks
+	if rt.config.ClusterReads != "quorum" && !behind || !reads || c.Tx.Open && x.Spec != rt.specs.exec {
 		return nil
 	}
 	return c.confirmation()

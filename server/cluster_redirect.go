@@ -42,6 +42,7 @@ type router struct {
 	member  *member
 	specs   *special
 	live    *liveQueries
+	group   *groupStream
 	ks      *engine.Keyspace
 	gate    *gate
 	inbox   *inbox
@@ -65,6 +66,11 @@ const noSlot = route.NoSlot
 // cluster.
 func (rt *router) redirect(x *command.Ctx) error {
 	c, ok := x.Client.(*conn)
+	if ok && (x.Spec.Flags&command.PubSub != 0 || rt.group.Gathers()) {
+		if err := rt.group.admit(c, x); err != nil {
+			return err
+		}
+	}
 	switch {
 	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
 		return errPark // the group's time may be behind this machine's
@@ -248,6 +254,8 @@ func (rt *router) endParking() {
 		case c.wait.reason != forLeader:
 		case rt.clock.Uptime < c.wait.deadline:
 			kept = append(kept, c)
+		case c.kind == newPeer: // a subscriber has found no leader
+			rt.clients.close(c)
 		default:
 			c.gaveUp = c.received
 			c.refusePostponed(errClusterDown.Error())

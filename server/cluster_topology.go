@@ -122,7 +122,7 @@ func (m *member) readWrite(x *command.Ctx) error {
 func (m *member) clusterLinks(x *command.Ctx) error {
 	var list []*conn
 	for _, c := range m.clients.all {
-		if c.kind == peerLink {
+		if c.isLink() {
 			list = append(list, c)
 		}
 	}
@@ -130,7 +130,7 @@ func (m *member) clusterLinks(x *command.Ctx) error {
 	r.Array(len(list))
 	for _, c := range list {
 		direction := "from"
-		if m.linkTo(c) {
+		if c.peer.link != nil && c.peer.link.Dialled {
 			direction = "to"
 		}
 		r.Map(6)

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/info"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -134,13 +135,13 @@ func (s *Server) infoClients(b *strings.Builder) {
 		if c.Subs.Count() > 0 {
 			pubsub++
 		}
-		if c.wait.postponed() {
+		if c.wait.postponed() && c.kind != peerLink {
 			blocked++
 		}
 	}
 	watching, links := 0, 0
 	for _, c := range s.clients.all {
-		if c.kind == peerLink {
+		if c.isLink() {
 			links++
 		}
 		if len(c.Watched) > 0 {
@@ -318,8 +319,8 @@ func (s *Server) infoStats(b *strings.Builder) {
 	reads, writes := s.threads.transfers()
 	info.Fields(b,
 		"eventloop_cycles", st.Turns.Calls, "eventloop_duration_sum", st.Turns.Nanos/1000,
-		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", len(s.hub.channels), "pubsub_patterns", len(s.hub.patterns),
-		"pubsubshard_channels", len(s.hub.shards), "latest_fork_usec", 0, "total_forks", 0,
+		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", s.hub.Len(pubsub.Channels), "pubsub_patterns", s.hub.Len(pubsub.Patterns),
+		"pubsubshard_channels", s.hub.Len(pubsub.Shards), "latest_fork_usec", 0, "total_forks", 0,
 		"migrate_cached_sockets", 0, "slave_expires_tracked_keys", 0, "active_defrag_hits", 0,
 		"active_defrag_misses", 0, "active_defrag_key_hits", 0, "active_defrag_key_misses", 0,
 		"total_active_defrag_time", 0, "current_active_defrag_time", 0,

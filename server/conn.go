@@ -31,6 +31,7 @@ const (
 	hungUp                            // has gone, but commands that it has sent still run
 	isSlow                            // its last command took long, or takes long to arrive, or it sends very many
 	isBulk                            // a large command is arriving: see sched_throttle.go
+	isMuted                           // the reply of its running command may be dropped, so its messages are kept apart
 )
 
 // conn joins a client's session with its transport, and has what the loop needs to schedule its commands. State that the client sets up
@@ -141,6 +142,10 @@ func (s *Server) release(c *conn) {
 	if c.isReplica() {
 		s.repl.Forget(c.replica)
 	}
+	if l := c.peer.link; l != nil {
+		c.peer.link = nil
+		s.group.Closed(l)
+	}
 	if c.flags&isBulk != 0 {
 		s.sched.bulk.drop(c)
 	}
@@ -153,10 +158,10 @@ func (s *Server) forget(c *conn) {
 	s.watches.discard(c)
 	s.watches.unwatch(c)
 	if c.kind == sentinelClient {
-		s.sentinel.hub.unsubscribeAll(c)
+		s.sentinel.hub.RemoveAll(c)
 		s.sentinel.tracked.stop(c)
 	} else {
-		s.hub.unsubscribeAll(c)
+		s.hub.RemoveAll(c)
 		s.tracked.stop(c)
 	}
 	s.monitors.stop(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/pubsub"
 )
 
 // A connected is a client on one transport.
@@ -104,7 +105,7 @@ func TestEveryEndOfATransport(t *testing.T) {
 				if how == "shutdown" && s == c.dialled {
 					return
 				}
-				s.await(t, "the session to end", func() bool { return len(s.watches.byKey)+len(s.hub.channels)+s.tracked.count == 0 })
+				s.await(t, "the session to end", func() bool { return len(s.watches.byKey)+s.hub.Len(pubsub.Channels)+s.tracked.count == 0 })
 				testwait.For(t, "the relay to end", func() bool { return c.dialled.member.relays.Len() == 0 })
 				newWire(t, s.Dial()).expect("EXISTS k", "0")
 			})

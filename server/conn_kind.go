@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/server/internal/pubsub"
 )
 
 // A clientKind says who is at the other end of a conn.
@@ -17,7 +18,7 @@ const (
 	// These have their own commands: see converse.
 	sentinelClient // came to the port of conn_sentinel.go
 	newPeer        // another server, during the handshake of cluster_proxy_handshake.go
-	peerLink       // carries messages between the clients of two nodes
+	peerLink       // carries messages between nodes: see cluster_stream.go
 )
 
 func (k clientKind) isPeer() bool { return k == newPeer || k == peerLink }
@@ -29,6 +30,10 @@ type peerState struct {
 	actsFor   uint64 // the ID of the proxied client whose command runs here, or 0: see cluster_local.go
 	settings  uint64 // the turn in which the proxied client has changed a user or parameter, until that is durable
 	merging   merging
+
+	link          *pubsub.Link // nil: it is none within the group
+	subscriptions []byte       // of a client that leaves for the next leader
+	resumes       [][]byte     // the same when it arrives, until its handshake is complete
 }
 
 // runsCommands reports whether the client's input is for the command table.
@@ -38,7 +43,9 @@ func (c *conn) runsCommands() bool { return c.kind < sentinelClient && !c.isRepl
 func (s *Server) converse(c *conn, x *command.Ctx, from output.Mark) {
 	defer s.contain(c, x, c.DB, from, s.running.units)
 	switch {
-	case c.kind.isPeer():
+	case c.kind == peerLink:
+		s.group.receive(c, x.Args)
+	case c.kind == newPeer:
 		s.peers.fromNode(c, x.Args)
 	case c.kind == sentinelClient:
 		s.sentinel.call(x, c, x.Args)

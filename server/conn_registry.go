@@ -136,7 +136,7 @@ func (c *conn) watch() {
 const unauthQueryBuffer = 1 << 20
 
 func (l *clients) checkQueryBuffer(c *conn) {
-	if n := c.in.Pending(); n > l.config.ClientQueryBufferLimit || n > unauthQueryBuffer && c.Anonymous {
+	if n := c.in.Pending(); n > l.config.ClientQueryBufferLimit || n > unauthQueryBuffer && c.Anonymous && !c.kind.isPeer() {
 		l.log.Warn("closing client that reached max query buffer length", "client", c)
 		l.stats.QueryBufferDisconnects++
 		l.close(c)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/sentinel"
 )
 
@@ -20,8 +21,9 @@ const sentinelOffset = 20000
 // sentinelPort is the state of the port.
 type sentinelPort struct {
 	sentinel.Sentinel
-	table *command.Table
-	hub   hub
+	table  *command.Table
+	hub    pubsub.Hub[*conn]
+	pushes *outbox
 	// tracked keeps the options of CLIENT TRACKING. It is told of no key, so it sends no invalidation.
 	tracked tracker
 }
@@ -45,11 +47,12 @@ func (s *Server) listenSentinel() error {
 	default:
 		return err
 	}
-	t := &sentinelPort{hub: newHub(&s.pushes, s.ks, &s.member), tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
+	t := &sentinelPort{hub: pubsub.Hub[*conn]{Send: s.pushes.send}, pushes: &s.pushes,
+		tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
 		Sentinel: sentinel.Sentinel{Config: s.config, Clock: &s.clock, Group: (*sentinelGroup)(&s.member), Port: port,
 			Version: reportedVersion(s.config)}}
 	t.table = command.NewTable(t.connectionCommands(s.connections.client(), s.connections.connection(), s.acl.Spec()), t.Commands(),
-		onlySpecs(t.hub.commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
+		onlySpecs(t.hub.Commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
 	s.sentinel = t
 	return nil
 }
@@ -79,9 +82,9 @@ func (t *sentinelPort) announceMaster(old, now *cluster.Node) {
 	if t == nil || old == nil || now == nil || old.ID == now.ID {
 		return
 	}
-	t.hub.pushes.immediately(func() {
+	t.pushes.immediately(0, func() {
 		for _, event := range t.SwitchEvents(old, now) {
-			t.hub.publish([]byte("+switch-master"), event)
+			t.hub.Deliver(&pubsub.Message{Channel: []byte("+switch-master"), Payload: event})
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/transport"
 )
 
@@ -167,7 +168,7 @@ func TestOutputOnItsWayIsWithinTheLimits(t *testing.T) {
 		}
 		s.Do(func() {
 			for range 2 {
-				s.pushes.immediately(func() { s.hub.publish([]byte("c"), []byte(message)) })
+				s.group.Deliver(&pubsub.Message{Channel: []byte("c"), Payload: []byte(message)})
 				s.sendReplies()
 			}
 		})

@@ -219,6 +219,7 @@ var waitEndings = map[string]func(r *waitRig, w waitCase){
 
 func TestEveryWaitMeetsEveryEnding(t *testing.T) {
 	covered := []waitReason{notWaiting, forStandIns, forBatch, forTurn} // no test can prolong these
+	covered = append(covered, forStream)                                // only links wait for it: see cluster_stream_test.go
 	for name, w := range waitCases {
 		covered = append(covered, w.reason)
 		for ending, check := range waitEndings {

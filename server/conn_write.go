@@ -57,6 +57,9 @@ func (l *clients) transmit(c *conn) bool {
 	}
 	ready := c.out.Sendable()
 	if (len(ready) > 0 || c.transport.Blocked()) && c.flags&wantWrite == 0 {
+		if c.Subs != nil && c.peer.origin.node != 0 {
+			c.s.group.stampMessages(c)
+		}
 		n, err := c.transport.Send(ready)
 		if err != nil {
 			l.hangUp(c)
@@ -138,10 +141,14 @@ func (l *clients) limitOutput(c *conn) {
 		c.usage.softSince = 0
 	}
 	if over {
-		l.log.Warn("closing client that reached its output buffer limit", "client", c)
-		l.stats.OutputBufferDisconnects++
-		l.close(c)
+		l.closeAtLimit(c)
 	}
+}
+
+func (l *clients) closeAtLimit(c *conn) {
+	l.log.Warn("closing client that reached its output buffer limit", "client", c)
+	l.stats.OutputBufferDisconnects++
+	l.close(c)
 }
 
 // outputRoom returns how long c's unsent output may get while the next command runs. If c's class has no hard
@@ -218,7 +225,7 @@ const outputAhead = 128 << 10
 // lags reports whether c has so much output left that its next command must wait.
 func (c *conn) lags() bool {
 	n := c.out.Unsent() + c.socket.InFlight()
-	return n > outputAhead && n > c.in.Pending() && !c.isReplica()
+	return n > outputAhead && n > c.in.Pending() && !c.isReplica() && c.kind != peerLink
 }
 
 // caughtUp lets c continue if it has waited until it has taken replies.

@@ -91,20 +91,30 @@ func (s *Server) process(c *conn) {
 
 // execute runs one command of a client. args lie in the client's buffer.
 func (s *Server) execute(c *conn, args [][]byte) {
-	from := c.out.Mark()
-	c.out.Limit(s.clients.outputRoom(c))
 	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
+	if s.busy.depth == 0 && c.runsCommands() { // its invalidations precede the reply, and stay if that is taken back
+		s.env.OutOfMemory = !s.memory.evict()
+	}
+	from := c.out.Mark()
+	c.out.Limit(s.clients.outputRoom(c))
+	if c.Replies != 0 {
+		c.flags |= isMuted
+	}
 	x := &s.ctx
 	x.Spec, x.Args = nil, args
 	s.running.told, s.running.preemptedAt, s.running.away, s.running.collected = told{}, 0, 0, nil
 	if c.runsCommands() {
 		s.dispatch(c, x, from)
+		if c.Deadline != 0 && !c.wait.postponed() {
+			c.Deadline = 0
+		}
 	} else {
 		s.converse(c, x, from)
 	}
 	s.running.client = outer
+	c.flags &^= isMuted
 	if c.peer.merging.parts != nil && !c.wait.postponed() {
 		c.peer.merging.parts = nil
 	}
@@ -173,9 +183,6 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 
 // refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
 func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
-	if s.busy.depth == 0 {
-		s.env.OutOfMemory = !s.memory.evict() // first, so that tracking clients get their invalidations before the reply
-	}
 	err := command.Check(x)
 	if s.env.Loading && (err == errPark || err == errConfirm || err == errClusterDown) {
 		err = command.ErrLoading // no command resumes during a load, however long that takes
@@ -348,7 +355,7 @@ func (c *conn) Refuses(x *command.Ctx) error {
 // unit of the loop itself, such as expiry.
 func (s *Server) endUnit(c *conn, from output.Mark) {
 	if s.ks.HasEvents() {
-		s.ks.EachEvent(s.hub.publishEvent)
+		s.pushes.addEvents(s.hub.events.Publish)
 	}
 	if (s.waits.count > 0 || len(s.watches.byKey) > 0 || s.tracked.active()) && s.ks.UnitTouched() {
 		s.ks.Touched(0, s.touched)
@@ -381,6 +388,9 @@ func (s *Server) endUnit(c *conn, from output.Mark) {
 		s.scriptEnded()
 	}
 	if s.pushes.list.len() > 0 {
+		if c != nil { // a message depends on all that its client has written or read
+			seq = max(seq, c.out.Saw())
+		}
 		s.pushes.deliver(seq)
 	}
 	if s.ks.TurnPrepared() {

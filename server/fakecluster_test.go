@@ -353,6 +353,13 @@ func (n *fakeNode) Durable() uint64 {
 	return n.durable
 }
 
+// Applied implements indexedStore.
+func (n *fakeNode) Applied() uint64 {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return uint64(n.applied)
+}
+
 // Notify implements Store.
 func (n *fakeNode) Notify(f func()) { n.c.change(func() { n.notify = f }) }
 

@@ -269,7 +269,7 @@ func TestGatePushes(t *testing.T) {
 	tracker.silent(c)
 	m.sync()
 	got := []string{w.read(), sub.read(), sub.read(), blocked.read(), tracker.read()}
-	want := []string{`[OK 1 1]`, `["message" "ch" "m"]`, `["message" "__keyspace@0__:k" "set"]`, `["list" "x"]`, `>["invalidate" ["k"]]`}
+	want := []string{`[OK 1 1]`, `["message" "__keyspace@0__:k" "set"]`, `["message" "ch" "m"]`, `["list" "x"]`, `>["invalidate" ["k"]]`}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}

@@ -21,6 +21,7 @@ func (s *Server) declarePhases() []phase {
 		{in: always, step: s.acknowledge},
 		{in: always, step: s.takeInbox, deadline: s.inbox.deadline},
 		{in: running, step: s.flow.release},
+		s.group.phase(),
 		{in: ordinary, off: unsharded, branch: func() flow { return proceedIf(s.shards.Step()) }, close: s.shards.Close},
 
 		// Commands. A turn inside a unit first runs the input that the outer turn has already read.
@@ -87,7 +88,7 @@ func (s *Server) declareChores() []func() {
 		s.listeners.Resume,
 		s.tls.endOldHandshakes,
 		s.tls.watchCertificates,
-		s.peers.keepLinks,
+		s.group.tend,
 		s.shards.Cron,
 		s.leadership.place,
 		s.router.endParking,

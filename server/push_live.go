@@ -15,16 +15,16 @@ import (
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/pubsub"
 )
 
 const (
-	errLivePublish command.Error = "ERR only the server publishes to the channel of a live query"
-	errLiveSlot    command.Error = "CROSSSLOT the channel of a live query must be in the slot of its keys: " +
+	errLiveSlot command.Error = "CROSSSLOT the channel of a live query must be in the slot of its keys: " +
 		"write their hash tag after the prefix, as in __live__:{tag}[...]"
 	textLiveMoved = "TRYAGAIN the slot of this live query has moved to another shard: subscribe there"
 )
 
-// liveQueries keeps the subscriptions of live channels. The hub has them too, but sends them nothing.
+// liveQueries keeps the subscriptions of live channels. It implements pubsub.Live.
 type liveQueries struct {
 	live.Table
 
@@ -36,9 +36,9 @@ type liveQueries struct {
 	hub     *hub
 }
 
-// owns reports whether name is a live channel. A Sentinel's hub has no live queries, so l may be nil.
-func (l *liveQueries) owns(name []byte) bool {
-	return l != nil && l.config.LiveQueries && live.IsChannel(name)
+// Owns reports whether name is a live channel.
+func (l *liveQueries) Owns(name []byte) bool {
+	return l.config.LiveQueries && live.IsChannel(name)
 }
 
 func (l *liveQueries) phase() phase {
@@ -63,17 +63,17 @@ func (l *liveQueries) deadline() int64 {
 	return atOnce
 }
 
-// admit returns the calls of the live channels in a SUBSCRIBE or SSUBSCRIBE, in order. An error refuses the whole command.
-func (l *liveQueries) admit(x *command.Ctx, space int) (calls []live.Call, err error) {
+func (l *liveQueries) Calls(x *command.Ctx, space pubsub.Space) (calls []live.Call, err error) {
 	for _, name := range x.Args[1:] {
-		if space == patternSpace || !l.owns(name) {
+		if space == pubsub.Patterns || !l.Owns(name) {
 			continue
 		}
 		call, err := live.Parse(name)
 		if err != nil {
 			return nil, err
 		}
-		if space == shardSpace && l.env.Split != nil && l.env.Split() && len(call.Keys) > 0 && engine.Slot(call.Keys[0]) != engine.Slot(name) {
+		if space == pubsub.Shards && l.env.Split != nil && l.env.Split() && len(call.Keys) > 0 &&
+			engine.Slot(call.Keys[0]) != engine.Slot(name) {
 			return nil, errLiveSlot
 		}
 		calls = append(calls, call)
@@ -84,21 +84,39 @@ func (l *liveQueries) admit(x *command.Ctx, space int) (calls []live.Call, err e
 	return calls, l.Admit(live.Scope{User: x.Client.(*conn).User.Name, DB: x.DB.Index()}, calls)
 }
 
-func (l *liveQueries) subscribe(c *conn, space int, name []byte, call live.Call) {
+func (l *liveQueries) Add(c *conn, space pubsub.Space, name []byte, call live.Call) {
 	if c.live == nil {
 		c.live = &live.Subscriber{Conn: (*liveConn)(c)}
 	}
-	l.Subscribe(c.live, live.Channel{Name: string(name), Sharded: space == shardSpace}, live.Scope{User: c.User.Name, DB: c.DB.Index()}, call)
+	ch := live.Channel{Name: string(name), Sharded: space == pubsub.Shards}
+	l.Subscribe(c.live, ch, live.Scope{User: c.User.Name, DB: c.DB.Index()}, call)
+}
+
+func (l *liveQueries) Remove(c *conn, space pubsub.Space, name string) {
+	if c.live != nil && space != pubsub.Patterns {
+		l.Unsubscribe(c.live, live.Channel{Name: name, Sharded: space == pubsub.Shards})
+	}
+}
+
+func (l *liveQueries) Describe(x *command.Ctx) error {
+	c, ok := x.Client.(*conn)
+	if !ok {
+		return command.SubcommandSyntax(x)
+	}
+	if !l.config.LiveQueries {
+		return command.Error("ERR live queries are turned off by the parameter live-queries")
+	}
+	return l.List(x, c.User.Name)
 }
 
 // slotOf returns the slot of the keys that a SUBSCRIBE's live channels name, noSlot or crossSlot.
 func (l *liveQueries) slotOf(channels [][]byte) int {
 	slot := noSlot
 	for _, name := range channels {
-		if !l.owns(name) {
+		if !l.Owns(name) {
 			continue
 		}
-		call, _ := live.Parse(name) // admit reports the error
+		call, _ := live.Parse(name) // Calls reports the error
 		for _, key := range call.Keys {
 			if slot != noSlot && slot != int(engine.Slot(key)) {
 				return crossSlot
@@ -111,7 +129,7 @@ func (l *liveQueries) slotOf(channels [][]byte) int {
 
 // subscribes reports whether a command subscribes to a live channel.
 func (l *liveQueries) subscribes(x *command.Ctx) bool {
-	return (x.Spec == l.hub.subscribe || x.Spec == l.hub.ssubscribe) && slices.ContainsFunc(x.Args[1:], l.owns)
+	return (x.Spec == l.hub.subscribe || x.Spec == l.hub.ssubscribe) && slices.ContainsFunc(x.Args[1:], l.Owns)
 }
 
 // userChanged lets the queries of c continue with its new permissions.
@@ -142,16 +160,16 @@ func (l *liveQueries) slotsChanged(gone func(key string) bool) {
 
 // end tells the client why a subscription ends, and unsubscribes it.
 func (l *liveQueries) end(c *conn, ch live.Channel, why string) {
-	space := channelSpace
+	space := pubsub.Channels
 	if ch.Sharded {
-		space = shardSpace
+		space = pubsub.Shards
 	}
-	l.hub.remove(c, space, ch.Name)
+	l.hub.Remove(c, space, ch.Name)
 	if c == l.clients.running.client { // it has deleted its own user, and is closed after the reply
 		return
 	}
 	(*liveConn)(c).Send(ch, live.ErrorMessage(why), 0)
-	c.confirm(l.hub.space(space).unsubscribe, []byte(ch.Name), c.subscriptionCount(space))
+	l.hub.ConfirmEnd(c, space, []byte(ch.Name))
 }
 
 // disconnectAll closes the connections of all subscribers, because this node's role has changed or its data may be old.

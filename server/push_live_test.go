@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/server/internal/pubsub"
 )
 
 const liveFunctions = `#!lua name=views
@@ -165,7 +166,7 @@ func TestLiveChannelsAndOrdinaryOnes(t *testing.T) {
 	w.replies(`PUBLISH '__live__:["get",["k"]]' forged`, "^-ERR only the server")
 	w.replies(`SPUBLISH '__live__:["get",["k"]]' forged`, "^-ERR only the server")
 	s.Do(func() {
-		s.ownUnit(func() { s.hub.publish([]byte(`__live__:["get",["k"]]`), []byte("from an older node")) })
+		s.group.Deliver(&pubsub.Message{Channel: []byte(`__live__:["get",["k"]]`), Payload: []byte("from an older node")})
 	})
 	sub.silent(w)
 	all.silent(w)

@@ -5,7 +5,9 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/pubsub"
 )
 
 // The messages of PUBLISH, keyspace events and invalidations are collected while a unit runs. Their memory
@@ -18,30 +20,33 @@ type outbox struct {
 	clients *clients
 	gate    *gate
 	running *running
+	group   *groupStream
 
 	pushes // exchanged while a unit is preempted
 }
 
 // pushes are the messages of the running unit.
 type pushes struct {
-	list pushList
-	buf  []byte // short strings are copied into it
+	list       pushList
+	firstEvent int    // in list, once the unit's keyspace events have been added; else 0
+	buf        []byte // short strings are copied into it
 }
 
 // push is one message for one client.
 type push struct {
 	c                *conn
-	kind             string // message, pmessage, smessage, invalidate or flush
+	kind             string // the first word of a message or of a command for another node; or invalidate, flush or overflow
 	pattern          string // pmessage: the pattern; invalidate: the prefix of a broadcast client
 	channel, payload []byte
 	keys             [][]byte // invalidate: the keys
 	at               int      // its place in the list
+	order            int      // among the keyspace events: see Keyspace.EventPosition
 }
 
 const pushChunk = 64 << 10 // bytes of a buffer for short strings
 
-// save returns a copy of b that stays until the unit ends.
-func (o *outbox) save(b []byte) []byte {
+// copy returns a copy of b that stays until the unit ends.
+func (o *outbox) copy(b []byte) []byte {
 	if len(b) > pushChunk/8 {
 		o.ks.Hold(len(b))
 		return bytes.Clone(b)
@@ -55,34 +60,48 @@ func (o *outbox) save(b []byte) []byte {
 	return o.buf[from:len(o.buf):len(o.buf)]
 }
 
-// message is a published message. Its bytes are copied when the first client gets it.
-type message struct {
-	channel, payload []byte
-	saved            bool
+// send queues a message for c. If more is queued already than client-output-buffer-limit allows, c gets no more messages and is closed
+// when the unit ends.
+func (o *outbox) send(c *conn, kind, pattern string, m *pubsub.Message) {
+	switch limit := o.config.OutputLimits[config.ClassPubSub].Hard; {
+	case limit == 0 || c.usage.queued < limit:
+		o.save(m)
+		o.queue(push{c: c, kind: kind, pattern: pattern, channel: m.Channel, payload: m.Payload})
+	case c.usage.queued < overflowed:
+		o.queue(push{c: c, kind: "overflow"})
+	}
 }
 
-// send queues a message for c. If more is queued already than client-output-buffer-limit allows, c gets no
-// more messages and is closed when the unit ends.
-func (o *outbox) send(c *conn, kind, pattern string, m *message) {
-	if limit := o.config.OutputLimits[config.ClassPubSub].Hard; limit > 0 && c.usage.queued >= limit {
-		return
-	}
-	if !m.saved {
-		m.channel, m.payload, m.saved = o.save(m.channel), o.save(m.payload), true
-	}
-	o.queue(push{c: c, kind: kind, pattern: pattern, channel: m.channel, payload: m.payload})
+// pass queues a message on its way to other processes. Only the unit's own limits apply to it.
+func (o *outbox) pass(c *conn, kind string, m *pubsub.Message) {
+	o.save(m)
+	o.queue(push{c: c, kind: kind, channel: m.Channel, payload: m.Payload})
 }
+
+// save makes the bytes of m stay until the unit ends. They are copied once, for the first receiver.
+func (o *outbox) save(m *pubsub.Message) {
+	if !m.Saved {
+		m.Channel, m.Payload, m.Saved = o.copy(m.Channel), o.copy(m.Payload), true
+	}
+}
+
+// overflowed is the size of the push that closes its client. It exceeds every limit, so there is only one.
+const overflowed = 1 << 60
 
 // queue adds a message.
 func (o *outbox) queue(p push) {
 	n := p.size()
+	p.order = o.ks.EventPosition()
 	p.c.usage.queued += n
-	o.ks.Hold(n + int(unsafe.Sizeof(p)))
+	o.ks.Hold(n%overflowed + int(unsafe.Sizeof(p)))
 	o.list.append(p)
 }
 
 // size returns how many bytes the client gets at most, so that its buffer need not grow while they are written.
 func (p *push) size() int {
+	if p.kind == "overflow" {
+		return overflowed
+	}
 	n := 60 + len(p.pattern) + len(p.channel) + len(p.payload)
 	for _, k := range p.keys {
 		n += 14 + len(k)
@@ -97,40 +116,74 @@ func (o *outbox) drop(n int) {
 		p.c.usage.queued -= p.size()
 	}
 	o.list.truncate(n)
+	o.firstEvent = 0
 	o.running.invalidated = 0
+}
+
+// addEvents adds the messages for the unit's keyspace events, when it can no longer roll back.
+func (o *outbox) addEvents(publish func(engine.Event, []byte)) {
+	o.firstEvent = o.list.len()
+	o.ks.EachEvent(publish)
 }
 
 // deliver writes the collected messages to the output of their clients. They are held until turn seq is durable.
 func (o *outbox) deliver(seq uint64) {
 	o.writeAll(seq)
 	o.list.truncate(0)
-	o.buf = o.buf[:0]
+	o.buf, o.firstEvent = o.buf[:0], 0
 }
 
-// writeAll writes the invalidations first, so that a client which reacts to a message finds no older value in its cache.
+// writeAll writes the invalidations first, so that a client which reacts to a message finds no older value in its cache. The messages and
+// keyspace events follow in the order of their commands.
 func (o *outbox) writeAll(seq uint64) {
-	for _, invalidations := range [...]bool{true, false} {
-		for i := range o.list.len() {
-			if p := o.list.at(i); p.invalidates() == invalidations && p.c.flags&closed == 0 {
-				o.write(p, seq)
-			}
+	n := o.list.len()
+	for i := range n {
+		if p := o.list.at(i); p.invalidates() {
+			o.write(p, seq)
 		}
+	}
+	for message, event := 0, o.firstEvent; message < o.firstEvent || event < n; {
+		next := &message
+		if message == o.firstEvent || event < n && o.list.at(event).order < o.list.at(message).order {
+			next = &event
+		}
+		if p := o.list.at(*next); !p.invalidates() {
+			o.write(p, seq)
+		}
+		*next++
 	}
 }
 
 func (p *push) invalidates() bool { return p.kind == "invalidate" || p.kind == "flush" }
 
-// immediately delivers at once what f publishes. A unit may be running, whose own messages wait for its end.
-func (o *outbox) immediately(f func()) {
-	list := o.list
-	o.list = pushList{}
+// immediately delivers at once what f publishes, held until turn seq is durable. A unit may be running, whose own messages wait for its end.
+func (o *outbox) immediately(seq uint64, f func()) {
+	if o.list.len() > 0 {
+		defer func(unit pushes) { o.pushes = unit }(o.pushes)
+		o.pushes = pushes{}
+	}
 	f()
-	o.writeAll(0)
-	o.list = list
+	o.deliver(seq)
 }
 
 // write writes a message to its client's output. The client's first message makes room for all of them.
 func (o *outbox) write(p *push, seq uint64) {
+	switch {
+	case p.kind == pubsub.Submit || p.kind == pubsub.ShardSubmit:
+		o.submit(p)
+		return
+	case p.c.flags&closed != 0:
+		p.c.usage.queued = 0
+		return
+	case p.kind == "overflow" || p.c.usage.queued >= overflowed: // none of the unit's messages need be written
+		o.clients.closeAtLimit(p.c)
+		return
+	case p.c == o.group.items:
+		o.group.Record(&pubsub.Message{Sharded: p.kind == pubsub.ShardItem, Channel: p.channel, Payload: p.payload}, seq)
+	}
+	if saved := p.c.keepApart(); saved != nil {
+		defer p.c.out.Resume(saved)
+	}
 	w, from := p.c.out.Writer(), p.c.out.Mark()
 	if p.c.usage.queued > pushChunk {
 		p.c.out.Grow(p.c.usage.queued)
@@ -159,6 +212,25 @@ func (o *outbox) write(p *push, seq uint64) {
 	o.clients.limitOutput(p.c)
 }
 
+// keepApart makes a message late output if CLIENT REPLY may drop what precedes it. The caller must then call Resume with the result.
+func (c *conn) keepApart() *output.Saved {
+	if c.flags&(isMuted|isPreempted) != isMuted {
+		return nil
+	}
+	saved := new(output.Saved)
+	c.out.Suspend(saved)
+	return saved
+}
+
+// submit passes the message of a follower's client to the leader. The unit's reply waits until that has taken it.
+func (o *outbox) submit(p *push) {
+	p.c.usage.queued = 0
+	m := pubsub.Message{Sharded: p.kind == pubsub.ShardSubmit, Channel: p.channel, Payload: p.payload}
+	if ticket := o.group.Submit((*groupConn)(p.c), &m); ticket != 0 {
+		p.c.out.Delay(o.running.replyAt, ticket)
+	}
+}
+
 // invalidate collects an invalidation for c. A broadcast client gets one message for each prefix,
 // with each key once.
 func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
@@ -170,7 +242,7 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 		l.told = map[invalidation]*push{}
 	}
 	o.ks.Hold(int(unsafe.Sizeof(invalidation{})))
-	key = o.save(key)
+	key = o.copy(key)
 	every := invalidation{c: c, prefix: prefix, any: true}
 	p := l.told[every]
 	if p != nil && c.Tracking.Bcast {
@@ -199,16 +271,21 @@ func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
 			return
 		}
 	}
+	if to != c {
+		if saved := to.keepApart(); saved != nil {
+			defer to.out.Resume(saved)
+		}
+	}
 	w, from := to.out.Writer(), to.out.Mark()
 	to.out.Limit(o.clients.outputRoom(to))
 	switch {
 	case w.RESP3:
 		w.Push(2)
 		w.BulkString("invalidate")
-	case to != c && to.Subs != nil && to.subscribed("__redis__:invalidate"):
+	case to != c && to.Subs != nil && to.subscribed(invalidations):
 		w.Push(3)
 		w.BulkString("message")
-		w.BulkString("__redis__:invalidate")
+		w.BulkString(invalidations)
 	default:
 		return // RESP2 has no messages for a client without redirection
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/transport"
 )
 
@@ -19,18 +20,18 @@ func TestMessagesOfOneUnitAreBounded(t *testing.T) {
 	s.wire()
 	s.config.OutputLimits[config.ClassPubSub].Hard = 1 << 20
 	c := &conn{s: s, transport: transport.None{}}
-	s.hub.add(c, channelSpace, []byte("news"))
-	s.hub.add(c, patternSpace, []byte("n*"))
+	s.hub.Add(c, pubsub.Channels, []byte("news"))
+	s.hub.Add(c, pubsub.Patterns, []byte("n*"))
 	ks.BeginTurn(1)
 	ks.Begin(true)
 	payload := bytes.Repeat([]byte("x"), 100_000)
 	save := ks.Savepoint()
 	for range 1000 {
-		if n := s.hub.publish([]byte("news"), payload); n != 2 {
+		if n := s.hub.Deliver(&pubsub.Message{Channel: []byte("news"), Payload: payload}); n != 2 {
 			t.Fatalf("%d clients got a message, not 2", n)
 		}
 	}
-	if n := s.pushes.list.len(); n != 11 {
+	if n := s.pushes.list.len(); n != 12 { // the last one closes it
 		t.Errorf("%d messages of 100 kB wait for a client that may have 1 MB", n)
 	}
 	if n := ks.Held(); n < 1_600_000 || n > 2_000_000 { // every payload once for both messages, and every message for the client

@@ -59,7 +59,7 @@ func (c *conn) protectNext(spec *command.Spec, text string) (applied bool) {
 func (c *conn) refusePostponed(text string) {
 	s, from := c.s, c.out.Mark()
 	spec, _ := s.table.Resolve(c.wait.args)
-	c.wait = waitState{}
+	c.wait, c.Deadline = waitState{}, 0
 	if spec != nil {
 		spec.Usage().Rejected++
 	}

@@ -59,6 +59,7 @@ func (g *gate) restoreOutput(c *conn, o *output.Saved) {
 	c.out.Resume(o)
 	if c.out.Held() {
 		c.acknowledge(g.durable) // what has become durable meanwhile
+		c.out.Lift(c.s.group.Taken())
 	}
 	g.track(c)
 	if c.out.Unsent() > 0 {

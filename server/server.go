@@ -102,6 +102,7 @@ type Server struct {
 	repacker  repacker
 
 	hub      hub // channels and who listens to them
+	group    groupStream
 	live     liveQueries
 	pushes   outbox // messages of the running unit
 	monitors monitors
@@ -215,7 +216,7 @@ func Commands() *command.Table {
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connections.connection(), s.connections.client(),
-		s.transactions.commands(), s.hub.commands(), s.configs.commands(), s.administration(), s.cluster.commands(), s.repl.Commands(),
+		s.transactions.commands(), s.hub.Commands(), s.configs.commands(), s.administration(), s.cluster.commands(), s.repl.Commands(),
 		s.triggers.Commands(), s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrator.spec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
@@ -229,7 +230,7 @@ func (s *Server) commands() *command.Table {
 
 func (s *Server) findSpecial() {
 	find := func(name string) *command.Spec { return s.table.Lookup([]byte(name)) }
-	s.hub.subscribe, s.hub.ssubscribe = find("subscribe"), find("ssubscribe")
+	s.hub.subscribe, s.hub.psubscribe, s.hub.ssubscribe = find("subscribe"), find("psubscribe"), find("ssubscribe")
 	s.specs = special{
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
 		quit: find("quit"), reset: find("reset"), ping: find("ping"), time: find("time"),

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/transport"
@@ -50,7 +51,7 @@ func (s *Server) joinShards() {
 			Nodes: []cluster.Node{self}}
 	}
 	s.gc.Share(o.Processes)
-	sh.Join(string(appendCall(nil, []byte("MESSAGES"), []byte(s.runID))))
+	sh.Join(string(appendCall(nil, []byte(pubsub.Greeting), []byte(s.runID))))
 }
 
 // forward lets the leader of another shard run the command, as the client's user.
@@ -113,7 +114,6 @@ func (p *shardPublisher) client() *conn {
 	if p.conn == nil {
 		p.conn = p.s.newInternalClient("shard-messages", p.s.acl.DefaultUser, p)
 	}
-	p.conn.usage.queued = 0 // the limit of a subscriber does not apply
 	return p.conn
 }
 
@@ -200,7 +200,7 @@ func (h *shardHost) Later(x *command.Ctx, work func() ([]byte, error)) error {
 // Accept serves a process that speaks as in cluster_proxy_handshake.go.
 func (h *shardHost) Accept(nc net.Conn) {
 	h.server().serveStream(nc, func(c *conn) bool {
-		c.kind, c.peer.forwarded = newPeer, true
+		c.kind, c.peer.forwarded, c.in.Unauthenticated = newPeer, true, false
 		h.clients.add(c)
 		return true
 	})
@@ -218,24 +218,14 @@ func (h *shardHost) SlotsChanged(gone func(key string) bool) {
 			c.Tx.Conflict = true
 		}
 		if w := c.wait.block; w != nil && slices.ContainsFunc(w.keys, func(name string) bool { return gone(name[1:]) }) {
-			h.waits.remove(c)
-			h.router.park(c, w.args)
+			h.router.park(c, h.waits.suspend(c))
 		}
 	}
 	h.Unit(func() {
 		h.ks.SawAll()
 		h.tracked.invalidateSlots(gone)
 	})
-	for channel, subscribers := range h.hub.shards {
-		if !gone(channel) {
-			continue
-		}
-		for _, c := range slices.Clone(subscribers) {
-			h.hub.remove(c, shardSpace, channel)
-			c.confirm("sunsubscribe", []byte(channel), c.subscriptionCount(shardSpace))
-			h.clients.wrote(c)
-		}
-	}
+	h.hub.RemoveShardChannels(gone, h.clients.wrote)
 }
 
 func (h *shardHost) Split() {

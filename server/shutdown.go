@@ -136,7 +136,7 @@ func (s *Server) drain() {
 		return
 	}
 	relays, requests := s.member.relays.Drain(), s.rest.gateway == nil || s.rest.gateway.Drain()
-	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown })
+	tasks := slices.ContainsFunc(s.clients.all, func(c *conn) bool { return c.wait.rule().delaysShutdown }) || !s.group.flushed()
 	sent, scripts := s.clients.finishOutput(), s.busy.depth+s.preempt.depth > 0
 	switch {
 	case relays && requests && !tasks && (sent && !scripts || s.ending.hurried.Load()):

@@ -51,18 +51,19 @@ func (s *Server) wire() {
 	// The cluster.
 	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs, live: &s.live, ks: ks,
-		gate: &s.gate, inbox: &s.inbox}
+		gate: &s.gate, inbox: &s.inbox, group: &s.group}
 	s.flow = backpressure{clients: &s.clients, gate: &s.gate, commits: &s.commits, delays: &s.delays, specs: &s.specs, config: cfg}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits, gate: &s.gate, repl: &s.repl,
 		durable: s.opts.OpenStore != nil}
 	s.openShards()
 
 	// Messages to other clients.
-	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running}
-	s.hub = newHub(&s.pushes, ks, &s.member)
+	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running, group: &s.group}
+	s.group = groupStream{s: s}
+	s.hub = hub{pushes: &s.pushes, member: &s.member, group: &s.group}
 	s.live = liveQueries{config: cfg, clock: clk, env: &s.env, clients: &s.clients, member: &s.member, hub: &s.hub}
 	s.live.Init(ks, &liveRunner{s: s}, (*live.Limits)(&cfg.Live))
-	s.hub.live = &s.live
+	s.hub.init(ks, &s.live)
 	s.tracked = tracker{config: cfg, ks: ks, clients: &s.clients, pushes: &s.pushes, running: &s.running,
 		keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
 	s.monitors = monitors{clock: clk, clients: &s.clients, running: &s.running, busy: &s.busy, specs: &s.specs}
@@ -106,7 +107,7 @@ func (s *Server) wireServices() {
 
 	// The cluster.
 	s.peers = peers{clock: clk, log: log, ks: ks, env: &s.env, acl: &s.acl, busy: &s.busy, clients: &s.clients, flow: &s.flow,
-		hub: &s.hub, inbox: &s.inbox, member: &s.member, pushes: &s.pushes, router: &s.router, specs: &s.specs, waits: &s.waits,
+		group: &s.group, inbox: &s.inbox, member: &s.member, router: &s.router, specs: &s.specs, waits: &s.waits,
 		configs: &s.configs, connections: &s.connections, isFull: s.isFull, reject: s.reject, replyLater: s.replyLater,
 		serveStream: s.serveStream}
 	s.leadership = leadership{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, busy: &s.busy, commits: &s.commits,

@@ -9,7 +9,7 @@
 //
 //  1. Holds are ordered by position and by turn. So a reply never overtakes an earlier one, and a release only moves the boundary forward.
 //  2. No held byte is sent, and no sent byte is changed or taken back.
-//  3. Saw never decreases, and is at least the turn of every hold.
+//  3. Saw never decreases, and is at least the turn of every Hold.
 //  4. A byte that replaces one that was taken back is unconfirmed.
 //
 // Only the loop uses a Buffer.

@@ -57,12 +57,29 @@ func (b *Buffer) Release(durable uint64) bool {
 	return n > 0
 }
 
-// Held reports whether any output waits for a turn.
+// delayed is added to the ticket of Delay, so that no turn releases its hold.
+const delayed = 1 << 62
+
+// Delay makes the output after m wait until Lift gets that ticket, or a later one. It is for a Raft follower, whose output waits for no turn.
+func (b *Buffer) Delay(m Mark, ticket uint64) {
+	saw := b.saw
+	b.Hold(m, delayed+ticket)
+	b.saw = saw
+}
+
+// Lift ends the delays up to a ticket.
+func (b *Buffer) Lift(ticket uint64) {
+	if len(b.holds) > 0 && b.holds[0].turn > delayed {
+		b.Release(delayed + ticket)
+	}
+}
+
+// Held reports whether any output waits for a turn or a ticket.
 func (b *Buffer) Held() bool { return len(b.holds) > 0 }
 
 // Awaited returns the turn that the last byte waits for, or 0.
 func (b *Buffer) Awaited() uint64 {
-	if n := len(b.holds); n > 0 {
+	if n := len(b.holds); n > 0 && b.holds[n-1].turn < delayed {
 		return b.holds[n-1].turn
 	}
 	return 0

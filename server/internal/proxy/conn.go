@@ -17,6 +17,7 @@ const (
 	recordData = 1 + iota
 	recordEnd
 	recordHandBack
+	recordStamp // since 0.7.0
 
 	headerSize = 3
 	maxRecord  = 32 << 10
@@ -28,7 +29,8 @@ var ErrHandBack = errors.New("the node is no longer the leader")
 // A Conn reads and writes records. One goroutine may read while another writes.
 type Conn struct {
 	net.Conn
-	onBarrier func() // Read calls it where the other side has called Barrier; may be nil
+	onBarrier func()             // Read calls it where the other side has called Barrier; may be nil
+	onStamp   func(index uint64) // the same for Stamp
 
 	header [headerSize]byte
 	have   int // bytes of header
@@ -81,6 +83,11 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 			c.ended = true
 		case recordHandBack:
 			err = ErrHandBack
+		case recordStamp:
+			var index [8]byte
+			if _, err = io.ReadFull(c.Conn, index[:]); err == nil && c.onStamp != nil {
+				c.onStamp(binary.BigEndian.Uint64(index[:]))
+			}
 		default:
 			err = fmt.Errorf("proxy record of unknown kind %d", c.header[0])
 		}
@@ -120,6 +127,12 @@ func (c *Conn) CloseWrite() error { return c.mark(recordEnd) }
 // Barrier says that the relay's node must have applied all committed entries before the client gets what follows. It is an empty data
 // record, which a relay of 0.5.0 skips.
 func (c *Conn) Barrier() error { return c.mark(recordData) }
+
+// Stamp says that the messages which follow depend on the Raft log up to index.
+func (c *Conn) Stamp(index uint64) error {
+	_, err := c.Conn.Write(binary.BigEndian.AppendUint64([]byte{recordStamp, 0, 8}, index))
+	return err
+}
 
 // HandBack says that the replies have ended. What follows is for the next leader: the client's state, and its commands that have not run.
 func (c *Conn) HandBack() error { return c.mark(recordHandBack) }

@@ -46,6 +46,7 @@ type Set[T any] struct {
 
 	sockets  atomic.Int64
 	draining atomic.Bool
+	stamp    atomic.Uint64
 
 	mu      sync.Mutex
 	open    map[*Relay[T]]struct{}
@@ -99,6 +100,15 @@ func (s *Set[T]) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.open)
+}
+
+// Stamp returns the newest entry of the Raft log on which a message depends that a relay has passed to its client.
+func (s *Set[T]) Stamp() uint64 { return s.stamp.Load() }
+
+func (s *Set[T]) raiseStamp(index uint64) {
+	for old := s.stamp.Load(); old < index && !s.stamp.CompareAndSwap(old, index); {
+		old = s.stamp.Load()
+	}
 }
 
 // Sockets returns how many file descriptors the relays have: one each, and a second one to a leader of 0.4.0 or older.
@@ -226,7 +236,7 @@ func (r *Relay[T]) run(h Handover) {
 			input = r.copy(upstream, upstream, nil, all)
 			r.set.sockets.Add(-1)
 		} else {
-			input = r.copy(upstream, &Conn{Conn: upstream, onBarrier: r.catchUp}, greeting, all)
+			input = r.copy(upstream, &Conn{Conn: upstream, onBarrier: r.catchUp, onStamp: r.set.raiseStamp}, greeting, all)
 		}
 		former = leader
 	}

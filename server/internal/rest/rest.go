@@ -190,6 +190,7 @@ type exchange struct {
 	bodyRead      bool
 	unavailable   bool // the reply was a ServerError
 	body, replies Buffer
+	moved         []byte // continues a subscription at the next leader; nil: it starts again
 	out           []byte // of the response, not written yet
 }
 

@@ -13,6 +13,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,6 +32,9 @@ const ServerError = '?'
 
 // End follows the commands of a request, and ends its client. It is a command without a name.
 const End = "*1\r\n$0\r\n\r\n"
+
+// Resumed says that a node has continued the subscriptions of a former leader, and that no message is missing.
+const Resumed = "*1\r\n$7\r\nresumed\r\n"
 
 // Handshake is the first word on a connection to another node. The fields of a Client follow.
 const Handshake = "REST"
@@ -78,7 +82,7 @@ const (
 
 // connect sends the handshake and commands. It writes concurrently, because a node replies, or closes, before it has read everything.
 func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop func()) {
-	var hello commands
+	hello := commands{resp: slices.Clone(x.moved)}
 	hello.add(Handshake, x.client.Token, x.client.Addr, x.client.LocalAddr, strconv.Itoa(x.client.Queued))
 	passes := x.endpoint != subscription
 	go func() {

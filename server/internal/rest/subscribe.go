@@ -1,7 +1,8 @@
 package rest
 
-// Subscriptions as server-sent events. The stream outlives a failover or a slot move: it subscribes again, and the repeated event
-// "subscribe" tells the client that it may have missed messages.
+// Subscriptions as server-sent events. In a planned failover, the leader's last reply is the command that continues them at the next one.
+// After any other interruption the stream subscribes again, and the repeated event "subscribe" tells the client that it may have missed
+// messages.
 
 import (
 	"bytes"
@@ -40,6 +41,9 @@ func (x *exchange) subscribe(args []string) error {
 	var retry redial.Backoff
 	for shard, stuck := here, time.Now(); ; {
 		last, served := s.listen(ctx, shard, list.resp)
+		if !served && (len(last) == 0 || last[0] != Redirect) {
+			x.moved = nil
+		}
 		if served {
 			retry, stuck = 0, time.Now()
 		}
@@ -85,6 +89,9 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 	if nc == nil {
 		nc = s.g.Node.DialSelf()
 	}
+	if s.moved != nil {
+		command = nil
+	}
 	defer s.connect(ctx, nc, command)()
 	held, chunk := s.newBuffer(), make([]byte, 4<<10)
 	defer held.release()
@@ -106,7 +113,15 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 			if bytes.HasSuffix(words[0], []byte("unsubscribe")) { // the keys of a live query have moved
 				return nil, served
 			}
-			if s.event(words...); s.r.Method == http.MethodHead { // the header is the whole response
+			switch s.moved = nil; string(words[0]) {
+			case "SUBSCRIPTIONS":
+				s.moved = bytes.Clone(buf[:len(buf)-len(rest)])
+				return nil, true
+			case "resumed":
+			default:
+				s.event(words...)
+			}
+			if s.r.Method == http.MethodHead { // the header is the whole response
 				s.cancel(nil)
 				return nil, true
 			}

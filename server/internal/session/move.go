@@ -48,6 +48,9 @@ func (s *Session) modes() (fields string) {
 	if s.SeesRaft {
 		fields += " raft=on"
 	}
+	if s.Deadline != 0 {
+		fields += " deadline=" + strconv.FormatInt(s.Deadline, 10)
+	}
 	if s.Trace != "" {
 		fields += " traceparent=" + s.Trace
 	}
@@ -79,6 +82,8 @@ func (s *Session) Restore(words [][]byte, users map[string]*acl.User, ks *engine
 			s.SeesRaft = true
 		case "capa":
 			s.Redirects = true
+		case "deadline":
+			s.Deadline, _ = strconv.ParseInt(value, 10, 64)
 		case "traceparent":
 			s.Trace = value
 		}

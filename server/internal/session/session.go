@@ -26,6 +26,7 @@
 // field without tags.
 //
 // Watches, subscriptions, tracking and MONITOR are also listed in tables of the server. It removes them there before it calls Reset.
+// In a planned failover it also takes the subscriptions out of the session, and moves them itself (package pubsub).
 // SCRIPT DEBUG is kept by the script runtime, so the server itself clears it at RESET, and closes the connection at a change of leader.
 package session
 
@@ -63,6 +64,9 @@ type Session struct {
 	ReadOnly     bool `reset:"clears" failover:"drops"` // READONLY
 	SeesRaft     bool `reset:"keeps" failover:"moves"`  // HELLO with RAFT: cluster-client-mode does not apply
 	WantsLeader  bool `reset:"keeps" failover:"closes"` // CLIENT CAPA leader: it has chosen this very node
+
+	// Deadline is the server time, in unix ms, at which the next command times out. That was blocked before it had to move. 0: there is none.
+	Deadline int64 `reset:"clears" failover:"moves"`
 
 	Tx         Transaction    `reset:"clears" failover:"closes"`
 	Watched    []*Watch       `reset:"clears" failover:"closes"`

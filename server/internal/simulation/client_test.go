@@ -26,6 +26,7 @@ type client struct {
 	ids      int
 
 	conn     *endpoint // nil: not connected
+	node     int
 	replies  *bufio.Reader
 	patience time.Duration // after which it gives up and closes
 	trickles bool          // it pauses between the commands of a pipeline
@@ -47,7 +48,7 @@ func (c *client) connectTo(i int) bool {
 	if c.conn = c.dial(i); c.conn == nil {
 		return false
 	}
-	c.replies = bufio.NewReader(c.conn)
+	c.node, c.replies = i, bufio.NewReader(c.conn)
 	c.logf(c.name, "connects to node %d from %v", i, c.conn.local)
 	return true
 }

@@ -3,7 +3,6 @@ package simulation
 // What the clients together know of the data. world.mu guards it.
 
 import (
-	"slices"
 	"strconv"
 	"time"
 
@@ -89,45 +88,6 @@ func (w *world) checkList(name string, entries map[string]entry, elements []stri
 			w.failf("%s has %s at %d, but the reply said %d", name, id, at, e.position)
 		case at != 0 && positions[e.follows] > at:
 			w.failf("%s has %s before %s, which was sent first", name, id, e.follows)
-		}
-	}
-}
-
-// An announcement is a write that causes a keyspace event and a message.
-type announcement struct {
-	id                 string
-	sent, acknowledged time.Time // zero: it was not
-}
-
-// A subscription is what one connection has heard.
-type subscription struct {
-	client    string
-	events    bool // of the keyspace, and not published messages
-	confirmed time.Time
-	heard     map[string]bool
-	open      bool // at the end of the run
-}
-
-// checkSubscriptions looks for gaps. stored has the announcements that the data has.
-func (w *world) checkSubscriptions(stored []string) {
-	for _, s := range w.subscriptions {
-		var until time.Time // it must have heard what was acknowledged before
-		for _, a := range w.announcements {
-			if s.heard[a.id] && !slices.Contains(stored, "event:"+a.id) {
-				w.failf("%s has heard of %s, which was discarded", s.client, a.id)
-			}
-			if s.heard[a.id] && s.events && a.sent.After(until) {
-				until = a.sent
-			}
-		}
-		// As in Redis Cluster, a message to another node can be lost in a fault.
-		if s.open && (s.events || w.calm) {
-			until = time.Now()
-		}
-		for _, a := range w.announcements {
-			if a.sent.After(s.confirmed) && !a.acknowledged.IsZero() && a.acknowledged.Before(until) && !s.heard[a.id] {
-				w.failf("%s has missed %s, and its connection has stayed open", s.client, a.id)
-			}
 		}
 	}
 }

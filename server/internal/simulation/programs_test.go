@@ -3,9 +3,7 @@ package simulation
 // What the clients do. Each step has a connection when it begins.
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -36,7 +34,8 @@ var programs = []program{
 	{name: "producer", step: produce, portable: true},
 	{name: "consumer", step: consume, portable: true, needs: "producer"},
 	{name: "announcer", step: announce, portable: true},
-	{name: "subscriber", step: subscribe, needs: "announcer"},
+	{name: "subscriber", step: subscribe, portable: true, needs: "announcer"},
+	{name: "waiter", step: waitLong, portable: true},
 	{name: "session", step: useSession, portable: true},
 	{name: "debugger", step: debugDryRun},
 }
@@ -271,45 +270,13 @@ func consume(c *client, _ bool) {
 	}
 }
 
-func announce(c *client, _ bool) {
-	a := announcement{id: c.newID(), sent: time.Now()}
-	const script = "redis.call('SET', 'event:' .. ARGV[1], 1) return redis.call('PUBLISH', 'news', ARGV[1])"
-	if c.outcome(c.do([]string{"EVAL", script, "0", a.id}), 0, ":") == ran {
-		a.acknowledged = time.Now()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.announcements = append(c.announcements, a)
-}
-
-// subscribe listens until its connection ends, or nothing more can come.
-func subscribe(c *client, _ bool) {
-	defer c.close()
-	s := &subscription{client: c.name, events: c.IntN(3) > 0, heard: map[string]bool{}}
-	channel := map[bool]string{true: "__keyevent@0__:set", false: "news"}[s.events]
-	if c.outcome(c.do([]string{"SUBSCRIBE", channel}), 0, "*") != ran {
-		return
-	}
-	s.confirmed = time.Now()
-	c.mu.Lock()
-	c.subscriptions = append(c.subscriptions, s)
-	c.mu.Unlock()
-	for {
-		last := c.stopping.Load() && c.announcers.Load() == 0
-		_ = c.conn.SetReadDeadline(time.Now().Add(testwait.Virtual(time.Second)))
-		_, err := c.replies.Peek(1)
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			if s.open = last; last {
-				return
-			}
-			continue
-		}
-		got := c.receive(1)
-		if len(got) == 0 {
-			c.reach("end of a subscription")
-			return
-		}
-		s.heard[strings.TrimPrefix(got[0].Elems[2].Text, "event:")] = true
+// waitLong checks the timeout of a blocked command, which a planned failover must not restart.
+func waitLong(c *client, _ bool) {
+	const timeout = 2 * time.Second
+	began := time.Now()
+	got := c.do(words("BLPOP nothing 2"))
+	if took := time.Since(began); c.outcome(got, 0, "*") == ran && (took < timeout*9/10 || c.calm && took > timeout*5/4) {
+		c.failf("BLPOP of %s with a timeout of %v took %v", c.name, timeout, took)
 	}
 }
 

@@ -398,6 +398,8 @@ func TestSimulateWithFocus(t *testing.T) {
 		"lease":    {"prober", "isolation, planned failover"},
 		"modes":    {"debugger subscriber session", "isolation, planned failover"},
 		"no-write": {"idle", "loss of the majority"},
+		"messages": {"subscriber", "isolation, planned failover, stalled disk, loss of its output, loss of one link, clean stop"},
+		"handover": {"subscriber waiter", plannedFailover.name},
 		"calm":     {"idle session", plannedFailover.name},
 	} {
 		t.Run(name, func(t *testing.T) { simulate(t, only, upTo(*seeds/4)) })
@@ -412,7 +414,7 @@ func TestSimulate(t *testing.T) {
 	}
 	t.Logf("%.0f changes of leader a minute", float64(reached[changeOfLeader])/time.Since(began).Minutes())
 	rare := []string{"repair", "refusal in a transaction", "end of a connection in a transaction", "repeated call", "end of a subscription",
-		"replies after a half close", "stalled sync"}
+		"replies after a half close", "stalled sync", "read after a message"}
 	for _, f := range faults {
 		rare = append(rare, f.name)
 	}

@@ -54,9 +54,10 @@ type Stream struct {
 	mu      sync.Mutex
 	cond    sync.Cond
 	pending []byte
-	refused bool // Send has left something
-	barrier bool // one precedes pending
-	done    bool // the writer ends when pending is sent
+	refused bool   // Send has left something
+	barrier bool   // one precedes pending
+	stamp   uint64 // of Stamp
+	done    bool   // the writer ends when pending is sent
 }
 
 // returnedClient is what a stream sends to its relay after the last reply.
@@ -179,12 +180,12 @@ func (s *Stream) writeLoop() {
 // sendPending sends the output until the stream is closed.
 func (s *Stream) sendPending() error {
 	var out []byte
-	for {
+	for stamped := uint64(0); ; {
 		s.mu.Lock()
 		for len(s.pending) == 0 && !s.done {
 			s.cond.Wait()
 		}
-		refused, barrier := s.refused, s.barrier
+		refused, barrier, stamp := s.refused, s.barrier, s.stamp
 		out, s.pending, s.refused, s.barrier = s.pending, out[:0], false, false
 		s.mu.Unlock()
 		if len(out) == 0 {
@@ -197,6 +198,12 @@ func (s *Stream) sendPending() error {
 			if err := s.conn.(*proxy.Conn).Barrier(); err != nil {
 				return err
 			}
+		}
+		if stamp != stamped {
+			if err := s.conn.(*proxy.Conn).Stamp(stamp); err != nil {
+				return err
+			}
+			stamped = stamp
 		}
 		if _, err := s.conn.Write(out); err != nil {
 			return err
@@ -215,6 +222,13 @@ func (s *Stream) Barrier() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.barrier = true
+}
+
+// Stamp tells the relay of a Relayed stream that further output depends on the Raft log up to index.
+func (s *Stream) Stamp(index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stamp = index
 }
 
 // HandBack makes a Relayed stream return its client once it is closed. The relay gets all of output, and then the client's input
