@@ -53,8 +53,10 @@ func (g *groupStream) movable() []*conn {
 		case subs.Count() == 0, c.kind == sentinelClient, redirected[c.id], c.live != nil && len(c.live.Subscriptions) > 0,
 			c.wait.rule().survivesStepDown, c.out.Saw() > s.gate.durable:
 			return true
+		case s.ending.leaving && (!c.shared || c.peer.origin.node == g.View().Self): // it is connected to this process
+			return true
 		case c.peer.origin.node != 0, c.request != nil:
-		case c.socket == nil, c.KnowsCluster, s.member.modeOf(c) == modeSentinel, s.ending.leaving:
+		case c.socket == nil, c.KnowsCluster, s.member.modeOf(c) == modeSentinel:
 			return true
 		}
 		c.Subs = nil

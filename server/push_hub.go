@@ -41,17 +41,17 @@ func (c *conn) Output() *output.Buffer     { return &c.out }
 func (c *conn) CountName(length, sign int) { c.usage.names += sign * nameSize(length) }
 
 // publish runs PUBLISH or SPUBLISH.
-func (h *hub) publish(x *command.Ctx, m *pubsub.Message) (receivers int) {
+func (h *hub) publish(m *pubsub.Message) (receivers int) {
 	if h.replicas != nil {
 		h.pushes.pass(h.replicas, m.Word("PUBLISH", "SPUBLISH"), m)
 	}
 	if h.otherShards != nil && !m.Sharded {
 		h.pushes.pass(h.otherShards(), "PUBLISH", m)
 	}
-	if h.member.leads {
+	if h.member.leads || !h.member.inCluster() {
 		return h.sequence(m, true)
 	}
-	h.pushes.pass(x.Client.(*conn), m.Word(pubsub.Submit, pubsub.ShardSubmit), m)
+	h.pushes.pass(h.pushes.running.client, m.Word(pubsub.Submit, pubsub.ShardSubmit), m)
 	return h.Count(m)
 }
 

@@ -16,6 +16,8 @@ type invalidation struct {
 	prefix string // of a broadcast client
 	key    string // in the memory of the message
 	any    bool   // stands for all keys with this prefix
+
+	overflow bool // instead of a key: messages were dropped, so the client is closed
 }
 
 const (
@@ -33,6 +35,14 @@ func (l *pushList) append(p push) {
 	p.at = l.n
 	l.n++
 	*l.at(p.at) = p
+}
+
+// tell notes that p has an invalidation.
+func (l *pushList) tell(i invalidation, p *push) {
+	if l.told == nil {
+		l.told = map[invalidation]*push{}
+	}
+	l.told[i] = p
 }
 
 // truncate keeps the first n messages.

@@ -63,12 +63,12 @@ func (o *outbox) copy(b []byte) []byte {
 // send queues a message for c. If more is queued already than client-output-buffer-limit allows, c gets no more messages and is closed
 // when the unit ends.
 func (o *outbox) send(c *conn, kind, pattern string, m *pubsub.Message) {
-	switch limit := o.config.OutputLimits[config.ClassPubSub].Hard; {
-	case limit == 0 || c.usage.queued < limit:
+	if limit := o.config.OutputLimits[config.ClassPubSub].Hard; limit == 0 || c.usage.queued < limit {
 		o.save(m)
 		o.queue(push{c: c, kind: kind, pattern: pattern, channel: m.Channel, payload: m.Payload})
-	case c.usage.queued < overflowed:
+	} else if once := (invalidation{c: c, overflow: true}); o.list.told[once] == nil {
 		o.queue(push{c: c, kind: "overflow"})
+		o.list.tell(once, o.list.at(o.list.len()-1))
 	}
 }
 
@@ -85,23 +85,17 @@ func (o *outbox) save(m *pubsub.Message) {
 	}
 }
 
-// overflowed is the size of the push that closes its client. It exceeds every limit, so there is only one.
-const overflowed = 1 << 60
-
 // queue adds a message.
 func (o *outbox) queue(p push) {
 	n := p.size()
 	p.order = o.ks.EventPosition()
 	p.c.usage.queued += n
-	o.ks.Hold(n%overflowed + int(unsafe.Sizeof(p)))
+	o.ks.Hold(n + int(unsafe.Sizeof(p)))
 	o.list.append(p)
 }
 
 // size returns how many bytes the client gets at most, so that its buffer need not grow while they are written.
 func (p *push) size() int {
-	if p.kind == "overflow" {
-		return overflowed
-	}
 	n := 60 + len(p.pattern) + len(p.channel) + len(p.payload)
 	for _, k := range p.keys {
 		n += 14 + len(k)
@@ -175,7 +169,7 @@ func (o *outbox) write(p *push, seq uint64) {
 	case p.c.flags&closed != 0:
 		p.c.usage.queued = 0
 		return
-	case p.kind == "overflow" || p.c.usage.queued >= overflowed: // none of the unit's messages need be written
+	case p.kind == "overflow":
 		o.clients.closeAtLimit(p.c)
 		return
 	case p.c == o.group.items:
@@ -238,9 +232,6 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	if l.told[invalidation{c: c, prefix: prefix, key: string(key)}] != nil {
 		return
 	}
-	if l.told == nil {
-		l.told = map[invalidation]*push{}
-	}
 	o.ks.Hold(int(unsafe.Sizeof(invalidation{})))
 	key = o.copy(key)
 	every := invalidation{c: c, prefix: prefix, any: true}
@@ -251,9 +242,9 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	} else {
 		o.queue(push{c: c, kind: "invalidate", keys: [][]byte{key}, pattern: prefix})
 		p = l.at(l.len() - 1)
-		l.told[every] = p
+		l.tell(every, p)
 	}
-	l.told[invalidation{c: c, prefix: prefix, key: unsafe.String(unsafe.SliceData(key), len(key))}] = p
+	l.tell(invalidation{c: c, prefix: prefix, key: unsafe.String(unsafe.SliceData(key), len(key))}, p)
 }
 
 // writeInvalidation writes an invalidation to c, or to the client that c redirects to. It is held until

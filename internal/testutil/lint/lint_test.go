@@ -82,7 +82,7 @@ func rooms() []room {
 			"server/internal/info", "server/internal/sharding"}},
 		{"internal/feature/output", []string{"command", "internal/base/bigcopy", "server/resp"}},
 		{"server/internal/pubsub", []string{"cluster", "command", "engine/...", "internal/feature/disclose", "internal/feature/live",
-			"internal/feature/output", "server/internal/help", "server/internal/session"}},
+			"internal/feature/output", "server/internal/help", "server/internal/session", "server/resp"}},
 		{"server/internal/session", []string{"command", "engine", "internal/feature/trigger", "server/acl"}},
 		{"server/internal/transport", []string{"server/internal/proxy", "server/internal/stats", "server/poll", "server/resp",
 			"golang.org/x/sys/unix"}},

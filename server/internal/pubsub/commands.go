@@ -178,7 +178,7 @@ func (h *Hub[C]) publisher(sharded bool) command.Handler {
 			return errLivePublish
 		}
 		h.message = Message{Sharded: sharded, Channel: x.Args[1], Payload: x.Args[2]}
-		x.Reply.Int(int64(h.Publish(x, &h.message)))
+		x.Reply.Int(int64(h.Publish(&h.message)))
 		h.message = Message{}
 		return nil
 	}

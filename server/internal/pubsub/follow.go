@@ -17,7 +17,6 @@ const unplanned = "the leader has changed without a handover"
 type cursor struct {
 	source     *Link  // of the stream that it follows, or nil
 	moving     int    // of the last END
-	entered    int64  // when Stream.state began
 	overdue    bool   // it has had no leader for longer than its patience
 	read       uint64 // commands of the stream so far
 	seen       uint64 // read, plus the log entries that an item has waited for, as of the last Watch
@@ -57,7 +56,7 @@ func (s *Stream) Receive(l *Link, args [][]byte) Result {
 		l.after = number(args[1])
 	case n == 3 && (string(word) == Submit || string(word) == ShardSubmit):
 		return s.take(l, number(args[1]), len(word) > len(Submit), args[2], args[3])
-	case n == 0 && (string(word) == "TAKEN" || string(word) == "REFUSED") && l == s.submissions.link:
+	case n == 0 && l == s.submissions.link && (string(word) == "REFUSED" || string(word) == "TAKEN" && s.submissions.refused == 0):
 		s.answered(string(word) == "TAKEN")
 	case n == 2 && string(word) == "STREAM":
 		return s.begin(l, number(args[1]), number(args[2]) != 0)
@@ -164,7 +163,7 @@ func (s *Stream) Step() {
 func (s *Stream) enter(state state) {
 	now := s.Host.Now()
 	s.state, s.source, s.overdue = state, nil, false
-	s.entered, s.progressed, s.healthy = now, now, now
+	s.progressed, s.healthy = now, now
 	s.Host.Unblocked()
 }
 
@@ -192,7 +191,7 @@ func (s *Stream) Watch() {
 		s.sendSubmissions()
 	}
 	lacksEntries := s.source != nil && s.source.waits == forLog
-	seen := s.read + s.submissions.taken
+	seen := s.read
 	if lacksEntries {
 		seen += s.Host.Applied()
 	}
@@ -233,9 +232,9 @@ func (s *Stream) watchPredecessor(now, timeout int64) {
 	if former == nil {
 		return
 	}
-	n, quiet := v.Node(former.node), timeout*3/4
-	silent := (n == nil || n.Lag.Milliseconds() >= quiet) && now-s.progressed >= quiet
-	if !silent && now-max(s.superseded, s.progressed) < timeout {
+	n, quiet, heard := v.Node(former.node), timeout*3/4, max(s.progressed, s.submissions.since)
+	silent := (n == nil || n.Lag.Milliseconds() >= quiet) && now-heard >= quiet
+	if !silent && now-max(s.superseded, heard) < timeout {
 		return
 	}
 	if s.abandonSent(); s.state == following {

@@ -63,7 +63,7 @@ type Hub[C Client] struct {
 	// Send queues a message for a subscriber. kind is its first word.
 	Send func(c C, kind, pattern string, m *Message)
 	// Publish runs PUBLISH or SPUBLISH, and returns the number of receivers.
-	Publish func(x *command.Ctx, m *Message) int
+	Publish func(m *Message) int
 	Live    Live[C] // nil: there are no live queries
 
 	tables  [spaces]map[string][]C

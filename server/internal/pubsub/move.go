@@ -24,7 +24,8 @@ const (
 // arrivals are the subscribers that a new leader expects.
 type arrivals struct {
 	expected int
-	latest   int64 // when the term began, or the latest one arrived
+	began    int64 // the term
+	latest   int64 // that, or the latest arrival
 	delays   bool  // commands wait
 
 	history []Message
@@ -102,7 +103,7 @@ func (s *Stream) watchArrivals(now, timeout int64) {
 	case a.expected == 0:
 	case now-a.latest >= historyTimeouts*timeout:
 		s.endArrivals()
-	case a.delays && now-a.latest >= timeout/2:
+	case a.delays && (now-a.latest >= timeout/2 || now-a.began >= patience*timeout/2): // well before the commands would be refused
 		a.delays = false
 		s.Host.Unblocked()
 	}

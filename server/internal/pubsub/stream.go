@@ -196,7 +196,7 @@ func (s *Stream) MayLead() bool {
 func (s *Stream) Lead(term uint64) {
 	s.arrivals = arrivals{}
 	if s.continues(term) {
-		s.arrivals = arrivals{expected: s.moving, latest: s.Host.Now(), delays: s.moving > 0}
+		s.arrivals = arrivals{expected: s.moving, began: s.Host.Now(), latest: s.Host.Now(), delays: s.moving > 0}
 	} else if s.state != unordered {
 		s.Host.Gap(unplanned, false)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/evald/evald/internal/testutil/testwait"
@@ -229,4 +230,29 @@ func (w *world) checkGaps(s *subscription, announced map[string]announcement) {
 			}
 		}
 	}
+}
+
+// A subscriber whose follower is slow to reach the next leader arrives after that has stopped waiting.
+func TestLateSubscriberMissesNothing(t *testing.T) {
+	scenario(t, func(w *world) {
+		sleep(time.Second) // the nodes open their links for messages
+		leader := w.leader()
+		next, third := (leader+1)%machines, (leader+2)%machines
+		c := w.newClient("subscriber", 0)
+		defer c.close()
+		c.connectTo(third)
+		c.do(words("PSUBSCRIBE n*"))
+		heal := w.net.cut(third, next)
+		if !w.passLeadership(1) {
+			w.failf("the failover has failed")
+		}
+		w.want(next, "0", "PUBLISH", "news", "first")
+		w.want(next, "0", "PUBLISH", "other", "channel")
+		heal()
+		got := c.receive(1)
+		w.want(next, "1", "PUBLISH", "news", "second")
+		if got = append(got, c.receive(1)...); len(got) != 2 || got[0].Elems[3].Text != "first" || got[1].Elems[3].Text != "second" {
+			w.failf("the subscriber got %v, want first and second", got)
+		}
+	})
 }

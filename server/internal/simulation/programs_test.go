@@ -275,7 +275,7 @@ func waitLong(c *client, _ bool) {
 	const timeout = 2 * time.Second
 	began := time.Now()
 	got := c.do(words("BLPOP nothing 2"))
-	if took := time.Since(began); c.outcome(got, 0, "*") == ran && (took < timeout*9/10 || c.calm && took > timeout*5/4) {
+	if took := time.Since(began); c.outcome(got, 0, "*") == ran && (took < timeout*9/10 || c.calm && took > testwait.Virtual(timeout*5/4)) {
 		c.failf("BLPOP of %s with a timeout of %v took %v", c.name, timeout, took)
 	}
 }
