@@ -319,7 +319,8 @@ func (s *Server) infoStats(b *strings.Builder) {
 	reads, writes := s.threads.transfers()
 	info.Fields(b,
 		"eventloop_cycles", st.Turns.Calls, "eventloop_duration_sum", st.Turns.Nanos/1000,
-		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", s.hub.Len(pubsub.Channels), "pubsub_patterns", s.hub.Len(pubsub.Patterns),
+		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", s.hub.Len(pubsub.Channels),
+		"pubsub_patterns", s.hub.Len(pubsub.Patterns),
 		"pubsubshard_channels", s.hub.Len(pubsub.Shards), "latest_fork_usec", 0, "total_forks", 0,
 		"migrate_cached_sockets", 0, "slave_expires_tracked_keys", 0, "active_defrag_hits", 0,
 		"active_defrag_misses", 0, "active_defrag_key_hits", 0, "active_defrag_key_misses", 0,

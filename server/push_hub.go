@@ -79,8 +79,8 @@ func (h *hub) sendEvent(m *pubsub.Message) {
 	}
 }
 
-// oldNodesShareEvents reports whether a leader of 0.6.0 sends its keyspace events to the followers. Otherwise each node publishes those that
-// it knows.
+// oldNodesShareEvents reports whether a leader of 0.6.0 sends its keyspace events to the followers. Otherwise each node publishes
+// those that it knows.
 func (m *member) oldNodesShareEvents() bool {
 	return m.config.ClusterClientMode == modeSentinel || m.config.ClusterClientMode == modeCluster
 }

@@ -150,7 +150,8 @@ func (o *outbox) writeAll(seq uint64) {
 
 func (p *push) invalidates() bool { return p.kind == "invalidate" || p.kind == "flush" }
 
-// immediately delivers at once what f publishes, held until turn seq is durable. A unit may be running, whose own messages wait for its end.
+// immediately delivers at once what f publishes, held until turn seq is durable. The messages of a running unit still wait for
+// its end.
 func (o *outbox) immediately(seq uint64, f func()) {
 	if o.list.len() > 0 {
 		defer func(unit pushes) { o.pushes = unit }(o.pushes)

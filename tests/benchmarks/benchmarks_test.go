@@ -36,7 +36,7 @@ var benchmarks = map[string]func(*testing.T){
 	"loops":        in("loops", "TestSpeed"),                // Lua loops, compiled and interpreted, and in luajit if it is installed
 	"lua":          lua,                                     // Lua alone against EVAL on Redis, and gopher-lua's VM
 	"memory":       memory,                                  // memory of four shapes of data, in memory and on disk
-	"messages":     messages,                                // PUBLISH on one server and on each route of a group, against the previous release
+	"messages":     messages,                                // PUBLISH on each route, against the previous release
 	"modules":      sketches,                                // CPU time, memory and WAL bytes of filters and sketches: MODULE=redisbloom.so
 	"overwrites":   in("sweep", "TestOverwrites"),           // rate, disk bytes and longest wait when 2 million keys are overwritten
 	"patterns":     patterns,                                // server time per call of every function of the pattern library

@@ -60,7 +60,8 @@ func (b *Buffer) Release(durable uint64) bool {
 // delayed is added to the ticket of Delay, so that no turn releases its hold.
 const delayed = 1 << 62
 
-// Delay makes the output after m wait until Lift gets that ticket, or a later one. It is for a Raft follower, whose output waits for no turn.
+// Delay makes the output after m wait until Lift gets that ticket, or a later one. Only a Raft follower may use it, because its
+// output waits for no turn.
 func (b *Buffer) Delay(m Mark, ticket uint64) {
 	saw := b.saw
 	b.Hold(m, delayed+ticket)

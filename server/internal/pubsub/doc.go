@@ -1,5 +1,5 @@
-// Package pubsub has the subscriptions of one server (Hub), and the stream that carries messages between the nodes of a Raft group (Stream).
-// The event loop owns both.
+// Package pubsub has the subscriptions of one server (Hub), and the stream that carries messages between the nodes of a Raft group
+// (Stream). The event loop owns both.
 //
 // # What a subscriber may rely on
 //

@@ -13,7 +13,8 @@ const (
 )
 
 const (
-	// From crowdedBytes of pending messages on, PUBLISH waits. Scripts and transactions cannot, so one that exceeds maxPendingBytes is closed.
+	// From crowdedBytes of pending messages on, PUBLISH waits. A script or transaction cannot, so beyond maxPendingBytes its client is
+	// closed.
 	crowdedBytes    = 4 << 20
 	maxPendingBytes = 32 << 20
 	submissionBytes = 48 // besides the channel and payload

@@ -65,7 +65,8 @@ type Session struct {
 	SeesRaft     bool `reset:"keeps" failover:"moves"`  // HELLO with RAFT: cluster-client-mode does not apply
 	WantsLeader  bool `reset:"keeps" failover:"closes"` // CLIENT CAPA leader: it has chosen this very node
 
-	// Deadline is the server time, in unix ms, at which the next command times out. That was blocked before it had to move. 0: there is none.
+	// Deadline belongs to the next command, which was blocked before it had to move: the server time, in unix ms, at which it times out.
+	// 0: there is none.
 	Deadline int64 `reset:"clears" failover:"moves"`
 
 	Tx         Transaction    `reset:"clears" failover:"closes"`

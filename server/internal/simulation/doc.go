@@ -4,8 +4,9 @@
 // Raft log. The kernel, the network and the disks are in memory. The network stands for package peer: its streams have the same windows,
 // resets and timeout, without TLS and smux.
 //
-// A seed chooses which programs the clients run, which faults happen and how small the buffers are. The clients check what the packages session
-// and pubsub promise, and that no acknowledged write is lost. After the faults, every node must serve again and all must have the same data.
+// A seed chooses which programs the clients run, which faults happen and how small the buffers are. The clients check what the packages
+// session and pubsub promise, and that no acknowledged write is lost. After the faults, every node must serve again and all must have the
+// same data.
 //
 //	go test ./server/internal/simulation -run 'TestSimulate$' -args -first-seed 7 -seeds 1
 //
