@@ -93,7 +93,7 @@ func (s *Server) becomeLeader() {
 	m := &s.member
 	m.applier, m.term = nil, m.view.Term
 	s.setLeads(true)
-	s.group.Lead(m.term)
+	s.group.lead()
 	if s.shards.Enabled() {
 		s.shards.Lead()
 	}

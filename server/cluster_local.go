@@ -63,7 +63,7 @@ func (m *member) standIns() (list []*conn) {
 
 // listed returns, in a new slice, all clients of this node. The links between nodes are none: CLIENT KILL would make them lose messages.
 func (cc *connectionCommands) listed() []*conn {
-	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.peer.actsFor != 0 || c.kind == peerLink })
+	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.peer.actsFor != 0 || !c.kind.isListed() })
 	return append(own, cc.member.standIns()...)
 }
 

@@ -122,7 +122,8 @@ func (rt *router) asReplica(c *conn, x *command.Ctx) error {
 }
 
 // dismissClients closes the clients that must notice a change of this node's role. In the mode sentinel that is all of them, as with Redis
-// Sentinel. A former leader waits until the next one is known, or they would be sent back here.
+// Sentinel, except the subscribers that are on the new leader or have moved there. A former leader waits until the next one is known, or
+// they would be sent back here.
 //
 // In the mode cluster, MOVED tells the clients. But StackExchange.Redis sends no write to a node that it knows as a replica, and reads the
 // role again only once a minute, or when it reconnects (TestPromotionClosesClients).
@@ -134,11 +135,15 @@ func (m *member) dismissClients() {
 	for _, c := range m.clients.all {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
 		if c.socket != nil && c.kind != sentinelClient && knowsRole &&
-			(mode == modeSentinel || mode == modeCluster && m.leads && c.LibName == "SE.Redis") {
+			(mode == modeSentinel && (!m.leads || c.Subs.Count() == 0) ||
+				(mode == modeSentinel || mode == modeCluster) && m.leads && c.remembersRole()) {
 			c.dismiss()
 		}
 	}
 }
+
+// remembersRole reports whether the client's library keeps a node's role for as long as it is connected.
+func (c *conn) remembersRole() bool { return c.LibName == "SE.Redis" }
 
 // mayMislead reports whether this node has heard of no leader since its start. It would then name itself, which only works for clients that
 // it proxies.

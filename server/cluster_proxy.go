@@ -87,7 +87,7 @@ func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
 
 // remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
 func (c *conn) remainingInput(args [][]byte) []byte {
-	input := appendCall(c.peer.subscriptions, c.Introduce()...)
+	input := appendCall(c.peer.leaving, c.Introduce()...)
 	if args != nil {
 		input = appendCall(input, args...)
 	}
@@ -104,7 +104,7 @@ func (c *conn) portable() bool {
 // handBack returns a portable client to its relay. args is as for remainingInput.
 func (p *peers) handBack(c *conn, args [][]byte) {
 	p.member.handBacks.Add(1)
-	if c.peer.subscriptions != nil {
+	if c.peer.leaving != nil {
 		p.group.stampMessages(c)
 	}
 	c.stream().HandBack(c.out.Sendable(), c.remainingInput(args), p.member.handBacks.Done)
@@ -177,9 +177,12 @@ func (m *member) electionTimeout() time.Duration {
 // the client would repeat what is done.
 const relayGrace = 200 * time.Millisecond
 
+// relayTimeouts is for how many election timeouts a relay looks for a leader.
+const relayTimeouts = 10
+
 // redirectRelays tells the relays of the present view. former is the last leader that was known.
 func (m *member) redirectRelays(former *cluster.Node) {
-	v, timeout := m.view, 10*m.electionTimeout()
+	v, timeout := m.view, relayTimeouts*m.electionTimeout()
 	m.relays.SetLeader(proxy.Leader{Node: v.Leader, Term: v.Term, Timeout: timeout})
 	switch {
 	case v.Leader == 0 || v.Leader == m.lastLeader:

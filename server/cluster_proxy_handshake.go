@@ -29,7 +29,7 @@ import (
 //	PROXIED node                           asks for the clients that this node serves for that one
 //	REST token address local-address n     the commands of an HTTP request follow (conn_rest.go)
 //
-// Since 0.7.0, CLIENT and REST may also follow the SUBSCRIPTIONS of a client that moves (cluster_subscribers.go).
+// Since 0.7.0, CLIENT and REST may also follow the RESUMES of a subscriber that moves (cluster_subscribers.go).
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
@@ -70,9 +70,9 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 		c.peer.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
 		p.clients.renumber(c, c.peer.origin.id)
-	case len(args) >= 2 && kind == pubsub.Subscriptions && p.member.inCluster():
-		c.peer.resumes = cloneArgs(args)
-	case c.peer.resumes != nil && p.group.awaitsLeader(c, args):
+	case len(args) == 3 && kind == rest.Resumes && p.member.inCluster():
+		c.peer.arriving = parseTicket(args)
+	case c.peer.arriving.term != 0 && p.group.awaitsLeader(c, args):
 	case len(args) == 5 && kind == rest.Handshake:
 		queued, _ := strconv.Atoi(string(args[4]))
 		c.kind = directClient
@@ -91,7 +91,7 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 	default:
 		p.clients.close(c)
 	}
-	if c.peer.resumes != nil && c.kind != newPeer {
+	if c.peer.arriving.term != 0 && c.kind != newPeer {
 		p.group.resume(c)
 	}
 }

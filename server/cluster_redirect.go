@@ -49,6 +49,7 @@ type router struct {
 
 	parked []*conn          // with a command that waits for another view
 	asking []*conn          // with a command that waits for a ReadIndex, see cluster_reads.go
+	behind []stampedRead    // see cluster_reads.go
 	refs   []command.KeyRef // scratch for slotOf
 }
 
@@ -66,7 +67,7 @@ const noSlot = route.NoSlot
 // cluster.
 func (rt *router) redirect(x *command.Ctx) error {
 	c, ok := x.Client.(*conn)
-	if ok && (x.Spec.Flags&command.PubSub != 0 || rt.group.Gathers()) {
+	if ok && x.Spec.Flags&command.PubSub != 0 {
 		if err := rt.group.admit(c, x); err != nil {
 			return err
 		}

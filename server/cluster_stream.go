@@ -24,10 +24,12 @@ type indexedStore interface {
 type groupStream struct {
 	pubsub.Stream
 	s *Server
+	arrivals
 
 	indexed  indexedStore
 	items    *conn               // has the leader's items until the gate releases them; nil: none is needed yet
 	dialling map[uint64]struct{} // the nodes to which a link is being opened
+	loaded   bool                // the first ordinary turn has begun
 	parked   []*conn             // by admit
 
 	leader, term uint64 // of the view
@@ -48,6 +50,14 @@ func (g *groupStream) viewChanged() {
 }
 
 func (g *groupStream) step() {
+	if g.Host == nil {
+		return
+	}
+	if !g.loaded {
+		g.loaded = true
+		g.Loaded()
+	}
+	g.s.router.releaseStamped()
 	if g.stale {
 		g.stale = false
 		g.Watch()
@@ -84,12 +94,12 @@ func (g *groupStream) Applied() uint64 {
 
 func (g *groupStream) Deliver(m *pubsub.Message) {
 	if g.HasSubscribers() {
-		g.s.pushes.immediately(0, func() { g.s.hub.Deliver(m) })
+		g.s.pushes.immediately(func() { g.s.hub.Deliver(m) })
 	}
 }
 
 func (g *groupStream) Publish(m *pubsub.Message) {
-	g.s.pushes.immediately(0, func() { g.s.hub.sequence(m, true) })
+	g.s.pushes.immediately(func() { g.s.hub.sequence(m, true) })
 }
 
 func (g *groupStream) Gap(why string, onlyEvents bool) {
@@ -160,6 +170,7 @@ type groupConn conn
 func connOf(l *pubsub.Link) *conn { return (*conn)(l.Conn.(*groupConn)) }
 
 func (c *groupConn) Output() *output.Buffer { return &c.out }
+func (c *groupConn) Received() uint64       { return c.received }
 func (c *groupConn) Close()                 { c.s.clients.close((*conn)(c)) }
 func (c *groupConn) Resume()                { c.s.clients.resumeLater((*conn)(c)) }
 
@@ -202,6 +213,7 @@ func (g *groupStream) tend() {
 		return
 	}
 	g.Watch()
+	g.expirePlaceholders()
 	for _, n := range m.view.Nodes {
 		if _, dialling := g.dialling[n.ID]; n.ID != m.view.Self && n.Alive && !dialling && !g.Reaches(n.ID) {
 			g.dialling[n.ID] = struct{}{}
@@ -228,16 +240,13 @@ func (g *groupStream) dial(store ClusterStore, n cluster.Node) {
 	})
 }
 
-// admit returns errPark for a command that must wait for the stream.
+// admit returns errPark for a Pub/Sub command that must wait for the stream.
 func (g *groupStream) admit(c *conn, x *command.Ctx) error {
-	s, flags := g.s, x.Spec.Flags
-	waits := false
+	s, waits := g.s, false
 	switch {
-	case x.Script != nil || x.Mode != command.FromClient || !s.member.inCluster():
-	case s.member.leads: // it must count the subscribers that are on their way
-		waits = g.Gathers() && (flags&command.PubSub != 0 || s.specs.mayWriteNow(c, x))
+	case x.Script != nil || x.Mode != command.FromClient || !s.member.inCluster() || s.member.leads:
 	case !c.KnowsCluster && s.member.modeOf(c) != modeSentinel: // it runs on the leader
-	case flags&command.PubSub != 0 && flags&command.MayReplicate != 0:
+	case x.Spec.Flags&command.MayReplicate != 0:
 		if waits = !g.Accepts(); waits && g.Overdue() {
 			return errClusterDown
 		}

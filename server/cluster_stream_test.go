@@ -235,3 +235,33 @@ func TestSkippedTermIsAGap(t *testing.T) {
 	}
 	testwait.For(t, "the reason in the log", func() bool { return strings.Contains(c.nodes[2].log.String(), "may have missed messages") })
 }
+
+func TestSentinelModeKeepsSubscribers(t *testing.T) {
+	c := newStreamingCluster(t, func(o *Options) { o.Config["cluster-client-mode"] = modeSentinel })
+	subscribers := []*wire{c.dial(0), c.dial(1), c.dial(2)}
+	for _, w := range subscribers {
+		w.do("SUBSCRIBE news")
+	}
+	c.elect(1)
+	leader := c.running(1)
+	leader.await(t, "the new leader", func() bool { return leader.member.leads })
+	c.dial(1).expect("PUBLISH news a", "2")
+	for _, w := range subscribers {
+		w.reads(news("a"))
+	}
+}
+
+func TestReadWaitsForTheWriteOfAProxiedMessage(t *testing.T) {
+	c := newStreamingCluster(t, nil)
+	leader, subscriber, reader := c.dial(0), c.dial(1), c.local(1)
+	subscriber.do("SUBSCRIBE news")
+	c.change(func() { c.nodes[1].behind = true })
+	leader.do("SET k v")
+	leader.do("PUBLISH news k")
+	subscriber.reads(news("k"))
+	reader.pipeline("GET k; GET k")
+	follower := c.running(1)
+	follower.await(t, "the read to wait", func() bool { return len(follower.router.behind) > 0 })
+	c.change(func() { c.nodes[1].behind = false })
+	reader.reads(`"v"`, `"v"`)
+}

@@ -1,39 +1,68 @@
 package server
 
-// The subscribers of a leader that steps down. Those that take the group for one server move to the next leader, which replays what they
-// have missed on their way (pubsub/move.go). The others stay, and continue with the stream. The loop runs this file.
+// The subscribers of a leader that steps down. Those that take the group for one server move to the next leader, where a placeholder
+// waits for each (pubsub/move.go). The others stay, and continue with the stream. The loop runs this file.
+//
+//	RESUMES term number    precedes the handshake of the client's new connection, and names its placeholder
 
 import (
 	"slices"
+	"strconv"
 
+	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/rest"
+	"github.com/evald/evald/server/internal/transport"
 )
+
+// arrivals are the subscribers that a new leader expects.
+type arrivals struct {
+	placeholders []*conn // by the number of RESUMES. One is closed when its client arrives, or at a limit
+	missing      int     // clients
+	latest       int64   // uptime of the latest arrival, or of the term's start
+	refusedOne   bool
+}
+
+// A ticket is what RESUMES has said. The zero value stands for none.
+type ticket struct{ term, number uint64 }
+
+func parseTicket(args [][]byte) (t ticket) {
+	t.term, _ = strconv.ParseUint(string(args[1]), 10, 64)
+	t.number, _ = strconv.ParseUint(string(args[2]), 10, 64)
+	return t
+}
 
 // resign ends the leader's stream, and sends its subscribers on their way. clean says that all writes are committed.
 func (g *groupStream) resign(clean bool) {
 	s := g.s
+	g.dropPlaceholders()
 	if g.items != nil {
 		s.clients.flush(g.items)
 	}
 	complete := clean && (g.items == nil || g.items.out.Unsent() == 0)
 	var moving []*conn
-	// Other shards and old nodes send their messages to each node directly, so no stream has those for a replay.
+	// Other shards and old nodes send their messages to each node directly. A client on its way would miss those, or get them twice.
 	if complete && !s.hub.Empty() && !g.Mixed() && !(s.shards.Enabled() && s.shards.Distributed()) {
 		moving = g.movable()
 	}
-	g.Resign(complete, len(moving))
-	for _, c := range moving {
-		subscriptions := s.hub.Detach(c, s.member.term)
-		if c.request != nil {
-			c.out.Append(subscriptions)
+	moves := make([]pubsub.Move, len(moving))
+	for i, c := range moving {
+		moves[i] = s.hub.Describe(c)
+	}
+	g.Resign(complete, moves)
+	for _, l := range g.Links() { // now, because the next leader waits for it, and thousands of subscribers take long to move
+		s.clients.flush(connOf(l))
+	}
+	for i, c := range moving {
+		s.hub.RemoveAll(c)
+		c.peer.leaving = appendCall(nil, []byte(rest.Resumes), decimal(s.member.term), decimal(uint64(i)))
+		switch args := s.waits.suspend(c); {
+		case c.request != nil:
+			c.out.Append(c.peer.leaving)
 			c.dismiss()
-			continue
-		}
-		c.peer.subscriptions = subscriptions
-		if args := s.waits.suspend(c); c.socket == nil {
+		case c.socket == nil:
 			s.peers.handBack(c, args)
-		} else {
+		default:
 			s.peers.startRelay(c, args)
 		}
 	}
@@ -56,7 +85,7 @@ func (g *groupStream) movable() []*conn {
 		case s.ending.leaving && (!c.shared || c.peer.origin.node == g.View().Self): // it is connected to this process
 			return true
 		case c.peer.origin.node != 0, c.request != nil:
-		case c.socket == nil, c.KnowsCluster, s.member.modeOf(c) == modeSentinel:
+		case c.socket == nil, c.KnowsCluster, s.member.modeOf(c) == modeSentinel && c.remembersRole():
 			return true
 		}
 		c.Subs = nil
@@ -65,9 +94,46 @@ func (g *groupStream) movable() []*conn {
 	})
 }
 
+// fullTransport takes no output.
+type fullTransport struct{ transport.None }
+
+func (fullTransport) Send([]byte) (int, error) { return 0, nil }
+
+// lead begins this node's stream, and subscribes a placeholder for each subscriber of its predecessor. All limits on output apply to those.
+func (g *groupStream) lead() {
+	s, user := g.s, g.s.acl.NewDefaultUser() // it may hear everything. The client's permissions are checked when it arrives
+	g.Lead(s.member.term, func(m pubsub.Move) {
+		c := s.newConn()
+		c.kind, c.transport, c.shared, c.Name, c.RESP3 = placeholder, fullTransport{}, true, "moving-subscriber", m.RESP3()
+		c.setUser(user, true)
+		if s.clients.add(c); !s.hub.Attach(c, m) {
+			s.clients.close(c)
+		}
+		g.placeholders = append(g.placeholders, c)
+	})
+	g.missing, g.latest = len(g.placeholders), g.Now()
+}
+
+func (g *groupStream) dropPlaceholders() {
+	for _, c := range g.placeholders {
+		g.s.clients.close(c)
+	}
+	g.arrivals = arrivals{}
+}
+
+// expirePlaceholders gives up on the clients that have not come for as long as a relay looks for a leader.
+func (g *groupStream) expirePlaceholders() {
+	if g.placeholders != nil && (g.missing == 0 || g.Now()-g.latest > relayTimeouts*g.Timeout()) {
+		g.dropPlaceholders()
+	}
+}
+
+// awaitsArrivals reports whether subscribers are still coming in. A further handover would close the rest.
+func (g *groupStream) awaitsArrivals() bool { return g.missing > 0 && g.Now()-g.latest < g.Timeout() }
+
 // awaitsLeader deals with the handshake of a moving subscriber on a node that is not the leader, and reports whether it has.
 func (g *groupStream) awaitsLeader(c *conn, handshake [][]byte) bool {
-	s, v, term := g.s, g.View(), pubsub.DetachedIn(c.peer.resumes)
+	s, v, term := g.s, g.View(), c.peer.arriving.term
 	switch {
 	case s.member.leads && s.member.term > term && !s.member.transferring():
 		return false
@@ -81,29 +147,37 @@ func (g *groupStream) awaitsLeader(c *conn, handshake [][]byte) bool {
 	return true
 }
 
-// resume continues the subscriptions of a client that has arrived at the leader, or closes it.
+// resume gives a client that has arrived at the leader the subscriptions and the output of its placeholder, or closes it.
 func (g *groupStream) resume(c *conn) {
-	s, subscriptions := g.s, c.peer.resumes
-	c.peer.resumes = nil
-	missed, turn, ok := g.Arrive(pubsub.DetachedIn(subscriptions))
-	if !ok || c.flags&closeAfter != 0 || !s.hub.Attach(c, subscriptions) {
+	s, t := g.s, c.peer.arriving
+	c.peer.arriving = ticket{}
+	if t.term+1 != s.member.term || t.number >= uint64(len(g.placeholders)) || g.placeholders[t.number].flags&closed != 0 {
+		if !g.refusedOne {
+			s.opts.Log.Warn("closing subscribers of the former leader, because they may have missed messages")
+		}
+		g.refusedOne = true
+		s.clients.close(c)
+		return
+	}
+	p := g.placeholders[t.number]
+	defer s.clients.close(p)
+	g.missing, g.latest = g.missing-1, g.Now()
+	if c.flags&closeAfter != 0 || !s.hub.Attach(c, s.hub.Describe(p)) {
 		s.clients.close(c)
 		return
 	}
 	if c.request != nil {
 		c.out.Append([]byte(rest.Resumed))
 	}
-	s.pushes.immediately(turn, func() {
-		for i := range missed {
-			s.hub.DeliverTo(c, &missed[i])
-		}
-	})
+	from := c.out.Mark()
+	c.out.Append(p.out.Reply(output.Mark{}))
+	s.gate.hold(c, from, p.out.Saw())
 }
 
-// stampMessages tells the follower of a proxied subscriber on which log entry its messages depend. Only the mode auto has both proxied
-// clients and reads on followers.
+// stampMessages tells the follower of a proxied subscriber on which log entry its messages depend. The mode standalone has no reads on
+// followers.
 func (g *groupStream) stampMessages(c *conn) {
-	if m := &g.s.member; m.leads && m.config.ClusterClientMode == modeAuto && g.Streams(c.peer.origin.node) {
+	if m := &g.s.member; m.leads && m.config.ClusterClientMode != modeStandalone && g.Streams(c.peer.origin.node) {
 		c.stream().Stamp(g.Applied())
 	}
 }

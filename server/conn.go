@@ -62,6 +62,7 @@ type conn struct {
 	in          resp.Reader
 	received    uint64 // bytes
 	confirmed   uint64 // a follower may run the commands up to this received byte
+	stamped     uint64 // the same, as far as the stamps of messages are concerned
 	gaveUp      uint64 // the commands up to this received byte wait for no leader
 	inputDone   bool   // the client has closed its sending side: see conn_end.go
 	inputPaused bool   // by paceInput

@@ -19,9 +19,13 @@ const (
 	sentinelClient // came to the port of conn_sentinel.go
 	newPeer        // another server, during the handshake of cluster_proxy_handshake.go
 	peerLink       // carries messages between nodes: see cluster_stream.go
+	placeholder    // has no input, and collects the messages of a subscriber that is on its way here: see cluster_subscribers.go
 )
 
 func (k clientKind) isPeer() bool { return k == newPeer || k == peerLink }
+
+// isListed reports whether the connection is one that CLIENT LIST may show.
+func (k clientKind) isListed() bool { return k < peerLink }
 
 // peerState is what another server has said about a connection that it has dialled.
 type peerState struct {
@@ -31,9 +35,9 @@ type peerState struct {
 	settings  uint64 // the turn in which the proxied client has changed a user or parameter, until that is durable
 	merging   merging
 
-	link          *pubsub.Link // nil: it is none within the group
-	subscriptions []byte       // of a client that leaves for the next leader
-	resumes       [][]byte     // the same when it arrives, until its handshake is complete
+	link     *pubsub.Link // nil: it is none within the group
+	leaving  []byte       // the RESUMES of a subscriber that moves to the next leader
+	arriving ticket       // the same at that leader, until the handshake is complete
 }
 
 // runsCommands reports whether the client's input is for the command table.

@@ -82,7 +82,7 @@ func (t *sentinelPort) announceMaster(old, now *cluster.Node) {
 	if t == nil || old == nil || now == nil || old.ID == now.ID {
 		return
 	}
-	t.pushes.immediately(0, func() {
+	t.pushes.immediately(func() {
 		for _, event := range t.SwitchEvents(old, now) {
 			t.hub.Deliver(&pubsub.Message{Channel: []byte("+switch-master"), Payload: event})
 		}

@@ -184,7 +184,7 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 // refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
 func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	err := command.Check(x)
-	if s.env.Loading && (err == errPark || err == errConfirm || err == errClusterDown) {
+	if s.env.Loading && (err == errPark || err == errConfirm || err == errStamp || err == errClusterDown) {
 		err = command.ErrLoading // no command resumes during a load, however long that takes
 	}
 	if c.request != nil && c.redirectRequest(x, err) {
@@ -215,6 +215,9 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 		if s.member.inCluster() {
 			s.delays.park(c, delay.Raft)
 		}
+	case errStamp:
+		s.router.awaitStamp(c, x.Args)
+		s.delays.park(c, delay.Raft)
 	case errConfirm:
 		s.router.confirm(c, x.Args)
 		s.delays.park(c, delay.Raft)

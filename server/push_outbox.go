@@ -150,15 +150,14 @@ func (o *outbox) writeAll(seq uint64) {
 
 func (p *push) invalidates() bool { return p.kind == "invalidate" || p.kind == "flush" }
 
-// immediately delivers at once what f publishes, held until turn seq is durable. The messages of a running unit still wait for
-// its end.
-func (o *outbox) immediately(seq uint64, f func()) {
+// immediately delivers at once what f publishes. A unit may be running, whose own messages wait for its end.
+func (o *outbox) immediately(f func()) {
 	if o.list.len() > 0 {
 		defer func(unit pushes) { o.pushes = unit }(o.pushes)
 		o.pushes = pushes{}
 	}
 	f()
-	o.deliver(seq)
+	o.deliver(0)
 }
 
 // write writes a message to its client's output. The client's first message makes room for all of them.
@@ -173,8 +172,6 @@ func (o *outbox) write(p *push, seq uint64) {
 	case p.kind == "overflow":
 		o.clients.closeAtLimit(p.c)
 		return
-	case p.c == o.group.items:
-		o.group.Record(&pubsub.Message{Sharded: p.kind == pubsub.ShardItem, Channel: p.channel, Payload: p.payload}, seq)
 	}
 	if saved := p.c.keepApart(); saved != nil {
 		defer p.c.out.Resume(saved)

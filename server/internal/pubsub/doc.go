@@ -19,7 +19,8 @@
 //	STREAM term skipped           the items of that term follow. skipped is 1 if some were sent before
 //	AFTER index                   the next items wait until the node has applied this entry of the Raft log
 //	ITEM channel payload          SITEM for a shard channel
-//	END moving                    the leader has stepped down, and no item is missing. So many subscribers move to the next leader
+//	MOVES ...                     a subscriber is about to move to the next leader: see Move
+//	END                           the leader has stepped down, and no item is missing
 //	ABORT                         it has stepped down with items that it could not release
 //
 //	SUBMIT term channel payload   SSUBMIT for a shard channel. The leader replies TAKEN, or REFUSED if its term is over

@@ -3,6 +3,7 @@ package pubsub
 // What a node does with the input of its links: when it delivers an item, and when it declares a gap.
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 )
@@ -16,10 +17,10 @@ const unplanned = "the leader has changed without a handover"
 // A cursor is a follower's progress.
 type cursor struct {
 	source     *Link  // of the stream that it follows, or nil
-	moving     int    // of the last END
+	moving     []Move // at the end of that stream
 	overdue    bool   // it has had no leader for longer than its patience
-	read       uint64 // commands of the stream so far
-	seen       uint64 // read, plus the log entries that an item has waited for, as of the last Watch
+	read       uint64 // items so far
+	seen       uint64 // a sum that grows with any progress, as of the last Watch
 	progressed int64  // when seen last changed
 	healthy    int64  // when it last had nothing to wait for, or closed its subscribers
 	superseded int64  // when it learned of a later leader; 0: there is none
@@ -60,9 +61,16 @@ func (s *Stream) Receive(l *Link, args [][]byte) Result {
 		s.answered(string(word) == "TAKEN")
 	case n == 2 && string(word) == "STREAM":
 		return s.begin(l, number(args[1]), number(args[2]) != 0)
-	case n == 1 && string(word) == "END":
+	case n >= 1 && string(word) == moves:
 		if l == s.source {
-			s.moving = int(number(args[1]))
+			m := make(Move, len(args))
+			for i := range m {
+				m[i] = bytes.Clone(args[i])
+			}
+			s.moving = append(s.moving, m)
+		}
+	case n == 0 && string(word) == "END":
+		if l == s.source {
 			s.enter(ended)
 		}
 	case n == 0 && string(word) == "ABORT":
@@ -111,7 +119,7 @@ func (s *Stream) begin(l *Link, term uint64, skipped bool) Result {
 	case !s.continues(term):
 		s.Host.Gap(unplanned, false)
 	}
-	s.term, l.after = term, 0
+	s.term, s.moving, l.after = term, nil, 0
 	s.enter(following)
 	s.source = l
 	s.sendSubmissions()
@@ -143,7 +151,7 @@ func (s *Stream) blocks(l *Link, reason waitReason, term uint64) bool {
 	case forPredecessor:
 		return term > s.term && (s.state == following || s.state == leading || s.predecessorWaits(term))
 	}
-	return s.state == leading && term == s.term && (s.Host.HandsOver() || s.Host.Busy() || s.Gathers())
+	return s.state == leading && term == s.term && (s.Host.HandsOver() || s.Host.Busy())
 }
 
 // Due reports whether Step has work.
@@ -182,7 +190,6 @@ func (s *Stream) Overdue() bool { return s.overdue }
 func (s *Stream) Watch() {
 	v, now, timeout := s.Host.View(), s.Host.Now(), s.Host.Timeout()
 	if s.state == leading {
-		s.watchArrivals(now, timeout)
 		return
 	}
 	if s.old[v.Leader] && v.Term > s.term && (s.state == detached || s.state == ended) {
@@ -194,6 +201,8 @@ func (s *Stream) Watch() {
 	seen := s.read
 	if lacksEntries {
 		seen += s.Host.Applied()
+	} else if s.source != nil {
+		seen += s.source.Conn.Received() // an item may be large
 	}
 	if seen != s.seen {
 		s.seen, s.progressed = seen, now
@@ -234,7 +243,11 @@ func (s *Stream) watchPredecessor(now, timeout int64) {
 	}
 	n, quiet, heard := v.Node(former.node), timeout*3/4, max(s.progressed, s.submissions.since)
 	silent := (n == nil || n.Lag.Milliseconds() >= quiet) && now-heard >= quiet
-	if !silent && now-max(s.superseded, heard) < timeout {
+	limit := patience * timeout
+	if v.Leader == v.Self { // writes wait meanwhile, and must not be refused
+		limit /= 2
+	}
+	if !silent && now-max(s.superseded, heard) < limit {
 		return
 	}
 	if s.abandonSent(); s.state == following {

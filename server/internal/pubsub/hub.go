@@ -174,21 +174,6 @@ func (h *Hub[C]) match(m *Message, send func(c C, kind, pattern string, m *Messa
 	return n
 }
 
-// DeliverTo is Deliver for one client.
-func (h *Hub[C]) DeliverTo(c C, m *Message) {
-	if h.isLive(m.Channel) {
-		return
-	}
-	if _, ok := namesOf(c.State(), m.space())[string(m.Channel)]; ok {
-		h.Send(c, words[m.space()].message, "", m)
-	}
-	if !m.Sharded {
-		for _, pattern := range matching(nil, namesOf(c.State(), Patterns), m.Channel) {
-			h.Send(c, words[Patterns].message, pattern, m)
-		}
-	}
-}
-
 func (m *Message) space() Space {
 	if m.Sharded {
 		return Shards
@@ -205,7 +190,7 @@ func (m *Message) Word(plain, sharded string) string {
 }
 
 // matching appends the patterns that match channel, in order.
-func matching[V any](list []string, patterns map[string]V, channel []byte) []string {
+func matching[C Client](list []string, patterns map[string][]C, channel []byte) []string {
 	for pattern := range patterns {
 		if glob.Match([]byte(pattern), channel) {
 			list = append(list, pattern)

@@ -27,6 +27,8 @@ type Conn interface {
 	Wrote()
 	// Resume runs the command again for which Receive has returned Wait.
 	Resume()
+	// Received returns how many bytes have arrived.
+	Received() uint64
 	// Close must call Stream.Closed for a link.
 	Close()
 }
@@ -81,7 +83,6 @@ type Stream struct {
 
 	cursor
 	submissions submissions
-	arrivals    arrivals
 
 	message Message // that is being delivered. A local variable would escape
 	scratch []byte
@@ -102,6 +103,13 @@ const (
 func (s *Stream) Start() {
 	s.old = map[uint64]bool{}
 	s.enter(detached)
+}
+
+// Loaded restarts the wait for a stream, because a node opens no links while it loads its data.
+func (s *Stream) Loaded() {
+	if s.state == detached {
+		s.enter(detached)
+	}
 }
 
 // Dialled adds a new link to a node, and greets that with this node's name.
@@ -192,15 +200,16 @@ func (s *Stream) MayLead() bool {
 	return s.state != following && s.submissions.link == nil && !s.predecessorWaits(s.Host.View().Term)
 }
 
-// Lead begins this node's stream.
-func (s *Stream) Lead(term uint64) {
-	s.arrivals = arrivals{}
+// Lead begins this node's stream. Before the first item, it calls expect for each subscriber that moves here.
+func (s *Stream) Lead(term uint64, expect func(Move)) {
 	if s.continues(term) {
-		s.arrivals = arrivals{expected: s.moving, began: s.Host.Now(), latest: s.Host.Now(), delays: s.moving > 0}
+		for _, m := range s.moving {
+			expect(m)
+		}
 	} else if s.state != unordered {
 		s.Host.Gap(unplanned, false)
 	}
-	s.term, s.started = term, false
+	s.term, s.started, s.moving = term, false, nil
 	s.enter(leading)
 	s.linksChanged()
 }
@@ -234,18 +243,23 @@ func (s *Stream) Interrupt() {
 	}
 }
 
-// Resign ends this node's stream. complete says that Broadcast has got all items, and moving how many subscribers go to the next leader.
-func (s *Stream) Resign(complete bool, moving int) {
-	last := appendWords(nil, "ABORT")
+// Resign ends this node's stream. complete says that Broadcast has got all items.
+func (s *Stream) Resign(complete bool, moving []Move) {
+	var last []byte
+	for _, m := range moving {
+		last = appendWords(last, m...)
+	}
 	if complete {
-		last = s.command("END", uint64(moving))
+		last = appendWords(last, "END")
+	} else {
+		last = appendWords(last, "ABORT")
 	}
 	for _, l := range s.links {
 		if l.term == s.term {
 			l.write(last)
 		}
 	}
-	s.arrivals, s.moving = arrivals{}, moving
+	s.moving = moving
 	if s.enter(ended); !complete {
 		s.detach("this node has lost its leadership with uncommitted writes or messages")
 	}
@@ -267,7 +281,7 @@ func (s *Stream) command(word string, numbers ...uint64) []byte {
 	return s.scratch
 }
 
-func appendWords(dst []byte, words ...string) []byte {
+func appendWords[T string | []byte](dst []byte, words ...T) []byte {
 	dst = appendCount(dst, '*', len(words))
 	for _, word := range words {
 		dst = appendBulk(dst, word)

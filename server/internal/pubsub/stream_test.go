@@ -34,6 +34,8 @@ type peer struct {
 	out    output.Buffer
 	input  []string
 	closed bool
+
+	received uint64
 }
 
 func newNode(t testing.TB, old ...uint64) *node {
@@ -73,6 +75,7 @@ func (h *host) Gap(_ string, onlyEvents bool) {
 
 func (p *peer) Output() *output.Buffer { return &p.out }
 func (p *peer) Wrote()                 {}
+func (p *peer) Received() uint64       { return p.received }
 func (p *peer) Resume()                {}
 
 func (p *peer) Close() {
@@ -165,10 +168,10 @@ func (n *node) submit(payload string) *peer {
 
 func TestSuccession(t *testing.T) {
 	for _, x := range []struct{ name, next, former, want string }{
-		{"handover", "STREAM 6 0; ITEM c b", "ITEM c a; END 0", "a b"},
+		{"handover", "STREAM 6 0; ITEM c b", "ITEM c a; END", "a b"},
 		{"uncommitted items", "STREAM 6 0; ITEM c b", "ITEM c a; ABORT", "a gap gap b"},
-		{"skipped term", "STREAM 7 0; ITEM c b", "ITEM c a; END 0", "a gap b"},
-		{"skipped items", "STREAM 6 1; ITEM c b", "ITEM c a; END 0", "gap b"},
+		{"skipped term", "STREAM 7 0; ITEM c b", "ITEM c a; END", "a gap b"},
+		{"skipped items", "STREAM 6 1; ITEM c b", "ITEM c a; END", "gap b"},
 		{"deposed leader", "STREAM 4 0; ITEM c b", "ITEM c a", "a"},
 		{"broken link", "STREAM 6 0; ITEM c b", "ITEM c a; nonsense", "a gap gap b"},
 	} {
@@ -191,8 +194,8 @@ func TestElectedNodeWaitsOnlyForALivePredecessor(t *testing.T) {
 		if n.sees(1, 6); n.MayLead() != silent {
 			t.Errorf("silent %v: MayLead = %v", silent, !silent)
 		}
-		if n.idles(electionTimeout); !n.MayLead() {
-			t.Errorf("silent %v: it still waits after an election timeout", silent)
+		if n.idles(2 * electionTimeout); !n.MayLead() {
+			t.Errorf("silent %v: it still waits after two election timeouts", silent)
 		}
 		n.has("gap")
 	}
@@ -214,7 +217,7 @@ func TestRefusedSubmissionsKeepTheirOrder(t *testing.T) {
 	n := follower(t)
 	a, b := n.submit("a"), n.submit("b")
 	n.to[2].got("SUBMIT 5 c a; SUBMIT 5 c b")
-	n.from[2].sends("END 0")
+	n.from[2].sends("END")
 	n.from[3].sends("STREAM 6 0")
 	c := n.submit("c")
 	n.to[2].sends("TAKEN")
@@ -242,11 +245,11 @@ func TestPendingSubmissionsAreBounded(t *testing.T) {
 func TestLeaderSendsNoStreamToAnOldNode(t *testing.T) {
 	n := newNode(t, 3)
 	n.sees(1, 5)
-	n.Lead(5)
+	n.Lead(5, nil)
 	n.applied = 9
 	n.Broadcast(appendWords(nil, Item, "c", "a"))
-	n.Resign(true, 0)
-	n.to[2].got("STREAM 5 0; AFTER 9; ITEM c a; END 0")
+	n.Resign(true, nil)
+	n.to[2].got("STREAM 5 0; AFTER 9; ITEM c a; END")
 	n.to[3].got("")
 	if !n.Mixed() || !slices.Equal(n.Direct(), []*Link{n.to[3].link}) {
 		t.Errorf("Mixed = %v, with %d direct links", n.Mixed(), len(n.Direct()))
@@ -256,7 +259,7 @@ func TestLeaderSendsNoStreamToAnOldNode(t *testing.T) {
 func TestUnderAnOldLeaderEachNodeSendsItsOwnMessages(t *testing.T) {
 	n := follower(t, 3)
 	n.sees(3, 6)
-	n.from[2].sends("ITEM c a; END 0")
+	n.from[2].sends("ITEM c a; END")
 	n.idles(100 * electionTimeout)
 	n.submit("b").got("b")
 	n.to[2].got("PUBLISH c b")
@@ -267,23 +270,31 @@ func TestUnderAnOldLeaderEachNodeSendsItsOwnMessages(t *testing.T) {
 	n.has("a event-gap b c d")
 }
 
-func TestLateSubscriberGetsTheHistoryWhileThatIsComplete(t *testing.T) {
+func TestOnlyTheDirectSuccessorExpectsSubscribers(t *testing.T) {
+	for term, want := range map[uint64]string{6: "news", 7: "gap"} {
+		n := follower(t)
+		n.from[2].sends("MOVES 2 0 news; END")
+		n.Lead(term, func(m Move) { n.told = append(n.told, string(m[3])) })
+		n.has(want)
+	}
+}
+
+func TestALargeItemDoesNotEndTheWaitForAPredecessor(t *testing.T) {
 	n := follower(t)
-	n.from[2].sends("END 3")
-	n.Lead(6)
-	if n.idles(electionTimeout); n.Gathers() {
-		t.Error("commands still wait for the subscribers")
+	n.sees(1, 6)
+	for range 10 {
+		n.from[2].received += 1000
+		if n.idles(electionTimeout); n.MayLead() {
+			t.Fatal("it has given up on a stream that makes progress")
+		}
 	}
-	n.Record(&Message{Payload: []byte("a")}, 7)
-	if _, _, ok := n.Arrive(4); ok {
-		t.Error("a subscriber has skipped a term")
-	}
-	if missed, turn, ok := n.Arrive(5); !ok || turn != 7 || len(missed) != 1 {
-		t.Errorf("Arrive = %v, %d, %v", missed, turn, ok)
-	}
-	n.Record(&Message{Payload: make([]byte, maxHistoryBytes)}, 8)
-	if _, _, ok := n.Arrive(5); ok {
-		t.Error("a subscriber continues although the history is incomplete")
+}
+
+func TestALongLoadIsNoReasonToRefuseCommands(t *testing.T) {
+	n := newNode(t)
+	n.idles(100 * electionTimeout)
+	if n.Loaded(); n.Overdue() || !n.Attaching() {
+		t.Errorf("after the load, Overdue = %v and Attaching = %v", n.Overdue(), n.Attaching())
 	}
 }
 
@@ -297,7 +308,7 @@ func TestItemsDoNotAllocate(t *testing.T) {
 
 // FuzzLinks takes lines of a link's number and a command. No input may make the node panic, or keep a publisher waiting for ever.
 func FuzzLinks(f *testing.F) {
-	f.Add("0AFTER 1\n0ITEM c a\n2TAKEN\n0END 1\n1STREAM 6 0\n2REFUSED\n3TAKEN\n1SUBMIT 6 c x")
+	f.Add("0AFTER 1\n0ITEM c a\n2TAKEN\n0MOVES 2 0 c\n0END\n1STREAM 6 0\n2REFUSED\n3TAKEN\n1SUBMIT 6 c x")
 	f.Add("2REFUSED\n2TAKEN\n2TAKEN\n2TAKEN\n0END 99999999999999999999\n0STREAM 5 0")
 	f.Fuzz(func(t *testing.T, lines string) {
 		n := follower(t)

@@ -33,8 +33,12 @@ const ServerError = '?'
 // End follows the commands of a request, and ends its client. It is a command without a name.
 const End = "*1\r\n$0\r\n\r\n"
 
-// Resumed says that a node has continued the subscriptions of a former leader, and that no message is missing.
-const Resumed = "*1\r\n$7\r\nresumed\r\n"
+const (
+	// Resumes begins a former leader's last reply to a subscriber, which is the command that continues its subscriptions at the next one.
+	Resumes = "RESUMES"
+	// Resumed is the answer of that one: no message is missing.
+	Resumed = "*1\r\n$7\r\nresumed\r\n"
+)
 
 // Handshake is the first word on a connection to another node. The fields of a Client follow.
 const Handshake = "REST"

@@ -114,7 +114,7 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 				return nil, served
 			}
 			switch s.moved = nil; string(words[0]) {
-			case "SUBSCRIPTIONS":
+			case Resumes:
 				s.moved = bytes.Clone(buf[:len(buf)-len(rest)])
 				return nil, true
 			case "resumed":

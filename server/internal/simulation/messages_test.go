@@ -132,12 +132,17 @@ func subscribe(c *client, _ bool) {
 
 // misses reports whether a node itself replies that a key does not exist.
 func (c *client) misses(node int, key string) bool {
-	c.patience = 100 * time.Millisecond
+	if c.patience = 100 * time.Millisecond; c.calm {
+		c.patience = 800 * time.Millisecond
+	}
 	if c.conn == nil && (!c.connectTo(node) || c.outcome(c.do(words("READONLY")), 0, "+") != ran) {
 		c.close()
 		return false
 	}
 	got := c.do([]string{"GET", key})
+	if c.calm && len(got) == 0 {
+		c.failf("a planned failover has stalled a read of %s", c.name)
+	}
 	if len(got) > 0 && got[0].Kind != '-' {
 		c.reach("read after a message")
 	}
@@ -232,7 +237,7 @@ func (w *world) checkGaps(s *subscription, announced map[string]announcement) {
 	}
 }
 
-// A subscriber whose follower is slow to reach the next leader arrives after that has stopped waiting.
+// A subscriber whose follower is slow to reach the next leader is counted there meanwhile.
 func TestLateSubscriberMissesNothing(t *testing.T) {
 	scenario(t, func(w *world) {
 		sleep(time.Second) // the nodes open their links for messages
@@ -246,7 +251,7 @@ func TestLateSubscriberMissesNothing(t *testing.T) {
 		if !w.passLeadership(1) {
 			w.failf("the failover has failed")
 		}
-		w.want(next, "0", "PUBLISH", "news", "first")
+		w.want(next, "1", "PUBLISH", "news", "first")
 		w.want(next, "0", "PUBLISH", "other", "channel")
 		heal()
 		got := c.receive(1)
