@@ -134,7 +134,7 @@ func (m *member) dismissClients() {
 	m.hasLed = m.leads
 	for _, c := range m.clients.all {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
-		if c.socket != nil && c.kind != sentinelClient && knowsRole &&
+		if c.socket != nil && c.kind != sentinelClient && c.peer.leaving == nil && knowsRole &&
 			(mode == modeSentinel && (!m.leads || c.Subs.Count() == 0) ||
 				(mode == modeSentinel || mode == modeCluster) && m.leads && c.remembersRole()) {
 			c.dismiss()

@@ -104,9 +104,6 @@ func (c *conn) portable() bool {
 // handBack returns a portable client to its relay. args is as for remainingInput.
 func (p *peers) handBack(c *conn, args [][]byte) {
 	p.member.handBacks.Add(1)
-	if c.peer.leaving != nil {
-		p.group.stampMessages(c)
-	}
 	c.stream().HandBack(c.out.Sendable(), c.remainingInput(args), p.member.handBacks.Done)
 	c.out.Sent(c.out.Unsent())
 	c.flags |= closeAfter

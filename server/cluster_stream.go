@@ -25,6 +25,7 @@ type groupStream struct {
 	pubsub.Stream
 	s *Server
 	arrivals
+	departures []departure
 
 	indexed  indexedStore
 	items    *conn               // has the leader's items until the gate releases them; nil: none is needed yet
@@ -58,6 +59,9 @@ func (g *groupStream) step() {
 		g.Loaded()
 	}
 	g.s.router.releaseStamped()
+	if g.mayDepart() {
+		g.depart()
+	}
 	if g.stale {
 		g.stale = false
 		g.Watch()
@@ -66,7 +70,7 @@ func (g *groupStream) step() {
 }
 
 func (g *groupStream) phase() phase {
-	return phase{in: ordinary | nested, step: g.step, deadline: func() int64 { return dueIf(g.stale || g.Due()) }}
+	return phase{in: ordinary | nested, step: g.step, deadline: func() int64 { return dueIf(g.stale || g.mayDepart() || g.Due()) }}
 }
 
 func (g *groupStream) View() *cluster.View  { return g.s.member.view }
@@ -103,19 +107,20 @@ func (g *groupStream) Publish(m *pubsub.Message) {
 }
 
 func (g *groupStream) Gap(why string, onlyEvents bool) {
-	s, n := g.s, 0
+	s := g.s
 	if s.hub.Empty() || onlyEvents && (s.ks.Events().Selected == 0 || s.member.oldNodesShareEvents()) {
 		return
 	}
+	var affected []*conn
 	for _, c := range s.clients.all {
 		if g.serves(c) && (!onlyEvents || c.Subs.HasEvents()) {
-			s.hub.RemoveAll(c) // it must get no later message
+			affected = append(affected, c)
 			c.dismiss()
-			n++
 		}
 	}
-	if n > 0 {
-		s.opts.Log.Warn("closing the subscribers, because they may have missed messages", "why", why, "clients", n)
+	s.hub.RemoveAll(affected...) // they must get no later message
+	if len(affected) > 0 {
+		s.opts.Log.Warn("closing the subscribers, because they may have missed messages", "why", why, "clients", len(affected))
 	}
 }
 

@@ -22,6 +22,7 @@ func newStreamingCluster(t *testing.T, change func(o *Options)) *fakeCluster {
 		s := c.running(i)
 		s.await(t, "the stream", func() bool { return len(s.group.Links()) == 2 && (s.member.leads || s.group.Accepts()) })
 	}
+	t.Cleanup(c.depose) // or each node would hand over to the next, and that would wait for the subscribers of the stopped one
 	leader := c.running(0)
 	leader.await(t, "the greetings", func() bool { return leader.group.Streams(2) && leader.group.Streams(3) })
 	return c

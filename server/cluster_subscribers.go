@@ -50,21 +50,51 @@ func (g *groupStream) resign(clean bool) {
 		moves[i] = s.hub.Describe(c)
 	}
 	g.Resign(complete, moves)
-	for _, l := range g.Links() { // now, because the next leader waits for it, and thousands of subscribers take long to move
-		s.clients.flush(connOf(l))
-	}
+	s.hub.RemoveAll(moving...)
 	for i, c := range moving {
-		s.hub.RemoveAll(c)
+		if c.peer.origin.node != 0 {
+			g.stampMessages(c)
+		}
 		c.peer.leaving = appendCall(nil, []byte(rest.Resumes), decimal(s.member.term), decimal(uint64(i)))
-		switch args := s.waits.suspend(c); {
+		g.departures = append(g.departures, departure{c, s.waits.suspend(c)})
+		c.wait = waitState{reason: forTask}
+	}
+}
+
+// A departure is a subscriber that waits to be moved, with the command that it has not run, or nil.
+type departure struct {
+	c    *conn
+	args [][]byte
+}
+
+// departuresPerTurn bounds the loop's work: each takes a new connection.
+const departuresPerTurn = 64
+
+// mayDepart waits for the next leader's stream. Until then, the subscribers would only compete with the end of this node's.
+func (g *groupStream) mayDepart() bool { return g.departures != nil && (!g.Ended() || g.Overdue()) }
+
+// depart moves some of the subscribers.
+func (g *groupStream) depart() {
+	s, n := g.s, min(len(g.departures), departuresPerTurn)
+	for _, d := range g.departures[:n] {
+		c := d.c
+		switch c.wait = (waitState{}); {
+		case c.flags&closed != 0:
+		case !c.portable(): // its input has ended meanwhile
+			s.clients.close(c)
 		case c.request != nil:
 			c.out.Append(c.peer.leaving)
 			c.dismiss()
 		case c.socket == nil:
-			s.peers.handBack(c, args)
+			s.peers.handBack(c, d.args)
+		case s.ending.draining: // no relay may start
+			c.dismiss()
 		default:
-			s.peers.startRelay(c, args)
+			s.peers.startRelay(c, d.args)
 		}
+	}
+	if g.departures = g.departures[n:]; len(g.departures) == 0 {
+		g.departures = nil
 	}
 }
 

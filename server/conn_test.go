@@ -14,7 +14,7 @@ func TestConnHasNoSessionState(t *testing.T) {
 		Session transport socket s id index flags
 		kind peer proxied login request replica live
 		shared unix remote laddr
-		in received confirmed gaveUp inputDone inputPaused
+		in received confirmed stamped gaveUp inputDone inputPaused
 		wait out usage
 		created active last slot userTime delays`)
 	typ := reflect.TypeFor[conn]()
@@ -23,7 +23,7 @@ func TestConnHasNoSessionState(t *testing.T) {
 			t.Errorf("conn.%s is new. If a command sets it for later ones, move it to session.Session. Otherwise list it here", name)
 		}
 	}
-	if last := connFlags(1) << 10; isBulk != last {
-		t.Errorf("the last flag of conn is %#x, want %#x. A mode that a client sets belongs in session.Session", isBulk, last)
+	if last := connFlags(1) << 11; isMuted != last {
+		t.Errorf("the last flag of conn is %#x, want %#x. A mode that a client sets belongs in session.Session", isMuted, last)
 	}
 }

@@ -13,7 +13,7 @@ const (
 
 	// The command has run, and is blocked (block.go).
 	forKey  // or for replicas, or for the end of a scan
-	forTask // another goroutine or node makes its reply
+	forTask // another goroutine or node makes its reply, or the client waits to move (cluster_subscribers.go)
 
 	// The command is postponed. continueClient runs it from its start, and may do so early: it then waits again.
 	forPause      // CLIENT PAUSE or a leadership transfer (pause.go)

@@ -183,6 +183,9 @@ func (s *Stream) detach(why string) {
 // Attaching reports whether a new subscriber should wait, because it would be closed when this node finds the stream.
 func (s *Stream) Attaching() bool { return s.state == detached && !s.overdue }
 
+// Ended reports whether this node has all of one stream, and waits for the next.
+func (s *Stream) Ended() bool { return s.state == ended }
+
 // Overdue reports whether this node has waited in vain for a leader and its stream.
 func (s *Stream) Overdue() bool { return s.overdue }
 

@@ -103,33 +103,56 @@ func (h *Hub[C]) Add(c C, space Space, name []byte) {
 
 // Remove unsubscribes c, without a confirmation.
 func (h *Hub[C]) Remove(c C, space Space, name string) {
-	own, all := namesOf(c.State(), space), h.tables[space]
-	if _, ok := own[name]; !ok {
-		return
+	if _, ok := namesOf(c.State(), space)[name]; ok {
+		h.forget(c, space, name)
+		h.unlist(space, name, func(other C) bool { return other == c })
 	}
-	delete(own, name)
+}
+
+// forget is the client's part of Remove, and unlist the hub's.
+func (h *Hub[C]) forget(c C, space Space, name string) {
+	delete(namesOf(c.State(), space), name)
 	if h.Live != nil {
 		h.Live.Remove(c, space, name)
 	}
 	c.CountName(len(name), -1)
-	i := slices.Index(all[name], c)
-	if all[name] = slices.Delete(all[name], i, i+1); len(all[name]) == 0 {
+}
+
+func (h *Hub[C]) unlist(space Space, name string, gone func(C) bool) {
+	all := h.tables[space]
+	if all[name] = slices.DeleteFunc(all[name], gone); len(all[name]) == 0 {
 		delete(all, name)
 	}
 }
 
-// RemoveAll ends all subscriptions of c.
-func (h *Hub[C]) RemoveAll(c C) {
-	s := c.State()
-	if s.Subs == nil {
-		return
+// RemoveAll ends all subscriptions of the clients. It passes over each channel's subscribers only once.
+func (h *Hub[C]) RemoveAll(clients ...C) {
+	var names [spaces]map[string]struct{}
+	for _, c := range clients {
+		s := c.State()
+		if s.Subs == nil {
+			continue
+		}
+		for space := range spaces {
+			for _, name := range sorted(namesOf(s, space)) {
+				if names[space] == nil {
+					names[space] = map[string]struct{}{}
+				}
+				names[space][name] = struct{}{}
+				h.forget(c, space, name)
+			}
+		}
+		s.Subs = nil
+	}
+	gone := func(c C) bool { return c.State().Subs == nil }
+	if len(clients) == 1 { // which is quicker
+		gone = func(c C) bool { return c == clients[0] }
 	}
 	for space := range spaces {
-		for _, name := range sorted(namesOf(s, space)) {
-			h.Remove(c, space, name)
+		for name := range names[space] {
+			h.unlist(space, name, gone)
 		}
 	}
-	s.Subs = nil
 }
 
 // RemoveShardChannels ends the subscriptions of the shard channels that have left this shard. It calls told after each confirmation.
