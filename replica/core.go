@@ -291,6 +291,9 @@ func (c *core) note(rd *raft.Ready) {
 		if s.Lead != c.leader {
 			c.leader = s.Lead
 			c.noteLeader()
+			if c.leader != 0 {
+				c.askAgain()
+			}
 		}
 	}
 }

@@ -125,6 +125,19 @@ func (c *core) readIndex(now int64, ready func(ok bool)) {
 	c.reads.asks = append(c.reads.asks, ask{round: c.ask(), began: now, until: c.ticks + 2*c.timing.ticks(), ready: ready})
 }
 
+// askAgain repeats the open questions for a new leader, in one round. The former one drops them when it steps down.
+func (c *core) askAgain() {
+	var round uint64
+	for i := range c.reads.asks {
+		if a := &c.reads.asks[i]; a.index == 0 {
+			if round == 0 {
+				round = c.ask()
+			}
+			a.round, a.began = round, c.now
+		}
+	}
+}
+
 // setLastApplied says that the server's keyspace has all entries up to index.
 func (c *core) setLastApplied(index uint64) { c.lead.lastApplied = index }
 
