@@ -247,6 +247,7 @@ func (c *core) ready() (w work) {
 		for _, m := range rd.Messages {
 			c.route(&w, m)
 		}
+		c.raiseAnswers(w.messages)
 		c.settle()
 		for _, s := range rd.ReadStates {
 			c.confirmed(s)

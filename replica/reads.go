@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // This file proves that reads are not stale.
@@ -68,8 +69,18 @@ func (c *core) confirmed(s raft.ReadState) {
 	for _, asks := range [...][]ask{r.asks, c.staleness.probes} {
 		for i := range asks {
 			if a := &asks[i]; a.round == round && a.began == began { // else it is the answer to a process that has ended
-				a.index = max(s.Index, 1)
+				a.index = max(s.Index, c.first, 1) // see raiseAnswers
 			}
+		}
+	}
+}
+
+// raiseAnswers makes a leader's answers cover the first entry of its term. The library ensures that only if there are several voters. A sole
+// voter answers at once, with a commit index that may have fallen back in a crash.
+func (c *core) raiseAnswers(messages []*raftpb.Message) {
+	for _, m := range messages {
+		if m.GetType() == raftpb.MsgReadIndexResp && m.GetIndex() < c.first {
+			m.Index = new(c.first)
 		}
 	}
 }
