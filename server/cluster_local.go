@@ -134,9 +134,9 @@ func (m *member) actFor(c *conn) {
 // serves.
 func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 	c.postpone(forStandIns, args)
-	store, view, timeout := p.member.store, p.member.view, p.member.askTimeout()
+	view, timeout := p.member.view, p.member.askTimeout()
 	go func() {
-		answer, _ := p.ask(store, view.Leader, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
+		answer, _ := p.ask(view, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
 		values, _ := reply.Parse(answer)
 		p.inbox.post(func() {
 			if len(values) == 1 {

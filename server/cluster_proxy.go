@@ -190,6 +190,12 @@ func (m *member) redirectRelays(former *cluster.Node) {
 	}
 }
 
+// dialLeader connects to the leader of a view, or to its successor, which may be this node. Any goroutine may call it.
+func (m *member) dialLeader(ctx context.Context, v *cluster.View) (net.Conn, error) {
+	nc, _, err := m.relays.DialLeader(ctx, proxy.Leader{Node: v.Leader, Term: v.Term})
+	return nc, err
+}
+
 // dialNode connects to the server of a node, which may be this one. Any goroutine may call it.
 func (p *peers) dialNode(store ClusterStore, node uint64) (net.Conn, error) {
 	if node != store.View().Self {

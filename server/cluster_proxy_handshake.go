@@ -1,12 +1,14 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/feature/shard/forward"
@@ -131,11 +133,11 @@ func (p *peers) askLeaderThen(x *command.Ctx, args [][]byte, then func(answer []
 	if p.member.leader() == nil {
 		return errClusterDown
 	}
-	leader, store, timeout := p.member.view.Leader, p.member.store, p.member.askTimeout()
+	view, store, timeout := p.member.view, p.member.store, p.member.askTimeout()
 	question := appendCall(appendCall(nil, x.Client.(*conn).Introduce()...), args...)
 	return p.waits.later(x, func(done func([]byte, error)) {
 		go func() {
-			reply, err := p.ask(store, leader, question, timeout)
+			reply, err := p.ask(view, question, timeout)
 			if err != nil {
 				done(nil, fmt.Errorf("the leader gave no answer: %w", err))
 				return
@@ -145,9 +147,9 @@ func (p *peers) askLeaderThen(x *command.Ctx, args [][]byte, then func(answer []
 	})
 }
 
-// ask sends commands to a node and returns the reply of the last one. It fails after timeout without progress.
-func (p *peers) ask(store ClusterStore, node uint64, question []byte, timeout time.Duration) ([]byte, error) {
-	nc, err := p.dialNode(store, node)
+// ask sends commands to the leader and returns the reply of the last one. It fails after timeout without progress.
+func (p *peers) ask(view *cluster.View, question []byte, timeout time.Duration) ([]byte, error) {
+	nc, err := p.member.dialLeader(context.Background(), view)
 	if err != nil {
 		return nil, err
 	}

@@ -293,7 +293,7 @@ func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error)
 		nc, err = network.Dial(ctx, shard, 0, forward.Service)
 	} else if store := n.member.store; store != nil {
 		if v := store.View(); v.Leader != 0 && v.Leader != v.Self {
-			nc, err = store.Dial(v.Leader)
+			nc, err = n.member.dialLeader(ctx, v)
 		}
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,6 +54,8 @@ type fakeNode struct {
 	log     logBuffer
 	ended   chan error // takes the result of the server's last Serve
 
+	dialsWaiting atomic.Int32 // for silent
+
 	// The cluster's mutex guards the rest.
 	server   *Server
 	view     *cluster.View
@@ -69,6 +72,7 @@ type fakeNode struct {
 	silence  time.Duration // since it heard the leader
 	stalls   bool          // its disk is stalled
 	cut      bool          // no other node hears of this one
+	silent   chan struct{} // dials of this node wait until it is closed
 	noLease  bool
 	joins    bool // it does not know the members yet
 	asked    []fakeRead
@@ -496,7 +500,12 @@ func (n *fakeNode) Dial(node uint64) (net.Conn, error) {
 	other := n.c.nodes[node-1]
 	n.c.mu.Lock()
 	accept, cut := other.accept, n.cut || other.cut || other == n // no node dials itself
+	silent := other.silent
 	n.c.mu.Unlock()
+	if silent != nil {
+		other.dialsWaiting.Add(1)
+		<-silent
+	}
 	if accept == nil || cut {
 		return nil, errors.New("connection refused")
 	}

@@ -51,7 +51,7 @@ type Set[T any] struct {
 	mu      sync.Mutex
 	open    map[*Relay[T]]struct{}
 	leader  Leader
-	changed chan struct{} // closed when leader changes; nil: no relay waits
+	changed chan struct{} // closed when leader changes; nil: nothing waits
 }
 
 // A Relay serves one client.
@@ -257,19 +257,14 @@ func (r *Relay[T]) catchUp() {
 func (r *Relay[T]) connect(former Leader) (net.Conn, Leader) {
 	s := r.set
 	for start, retry := time.Now(), redial.Backoff(0); ; {
-		s.mu.Lock()
-		if s.changed == nil {
-			s.changed = make(chan struct{})
-		}
-		leader, changed := s.leader, s.changed
-		s.mu.Unlock()
+		leader, changed := s.watch()
 		pause := leader.Timeout - time.Since(start)
 		if pause <= 0 {
 			return nil, leader
 		}
 		if leader.succeeds(former) {
-			if upstream, err := s.Dial(leader.Node); err == nil {
-				return r.attach(upstream, leader), leader
+			if upstream, reached, err := s.DialLeader(r.ctx, leader); err == nil {
+				return r.attach(upstream, reached), reached
 			}
 			pause = retry.Next()
 		}

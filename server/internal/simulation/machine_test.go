@@ -365,6 +365,12 @@ func (p *process) Dial(node uint64) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	other, there, back := p.world.machines[to].process, &n.links[p.index][to], &n.links[to][p.index]
+	if wait := n.dialTime; wait > 0 && (there.silent || back.silent) {
+		n.mu.Unlock()
+		sleep(wait)
+		n.mu.Lock()
+		return nil, errUnreachable
+	}
 	if !p.alive() || other == nil || other.accept == nil || there.silent || back.silent {
 		return nil, errUnreachable
 	}

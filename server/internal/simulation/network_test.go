@@ -25,6 +25,7 @@ type network struct {
 	links    [machines][machines]link // by sender and receiver
 	toClient link                     // between clients and machines, in both directions. It never fails
 	window   int                      // bytes that a connection holds in each direction
+	dialTime time.Duration            // after which a dial over a silent link fails
 	ports    int
 }
 
