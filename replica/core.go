@@ -104,6 +104,7 @@ func newCore(o config) (*core, error) {
 		return nil, err
 	}
 	c.term, c.commit = hs.GetTerm(), hs.GetCommit()
+	c.timing.startTerm = c.term
 	c.raw, err = raft.NewRawNode(&raft.Config{
 		ID: o.id, Storage: o.log, Applied: o.applied, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks,
 		AsyncStorageWrites: true, PreVote: true, CheckQuorum: true, DisableProposalForwarding: true, StepDownOnRemoval: true,

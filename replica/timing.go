@@ -26,6 +26,7 @@ type timing struct {
 	configured time.Duration            // the parameter
 	roundTrips map[uint64]time.Duration // by node, as the transport has measured them
 	timeout    time.Duration            // in effect
+	startTerm  uint64                   // the term that the node had on disk
 	unticked   time.Duration            // time that the library has not been told of
 }
 
@@ -35,8 +36,14 @@ func (t *timing) ticks() int64 { return int64(t.timeout / tickEvery) }
 // tickRaft is called at each tick of the core.
 func (c *core) tickRaft() {
 	t := &c.timing
-	t.timeout = max(t.configured, minElectionTimeout) + lossTrips*c.decisiveRoundTrip()
+	trips := lossTrips * c.decisiveRoundTrip()
+	t.timeout = max(t.configured, minElectionTimeout) + trips
 	step := t.timeout / electionTicks
+	// The parameter is how long to wait for a silent leader, and a node that has just started knows of none. It may ask for pre-votes
+	// early, because nodes that have a leader refuse them. The election itself raises the term, and so gets the whole timeout.
+	if c.news.leader == 0 && c.term == t.startTerm {
+		step = (minElectionTimeout + trips) / electionTicks
+	}
 	if t.unticked += tickEvery; t.unticked >= step {
 		t.unticked %= step
 		c.raw.Tick()
@@ -58,15 +65,17 @@ func (c *core) decisiveRoundTrip() time.Duration {
 }
 
 // heartbeat is called by a leader every heartbeatTicks. A lease round sends heartbeats too, but the library begins none before the
-// leader's first commit. Its own heartbeats follow its slowed ticks, and so could be too rare for a follower with a shorter timeout.
+// leader's first commit, and a sole voter needs none. The library's own heartbeats follow its slowed ticks. They are too rare for a
+// follower with a shorter timeout, and for one that has restarted and must learn the leader and the commit index.
 func (c *core) heartbeat() {
 	c.ask()
-	if c.timing.timeout == minElectionTimeout || c.first != 0 && c.commit >= c.first {
+	if c.timing.timeout == minElectionTimeout || c.first != 0 && c.commit >= c.first && !c.members.alone(c.id) {
 		return
 	}
 	for _, p := range c.progress() {
 		if p.id != c.id {
-			c.out = append(c.out, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(c.id), To: new(p.id), Term: new(c.term)})
+			c.out = append(c.out, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(c.id), To: new(p.id), Term: new(c.term),
+				Commit: new(min(p.match, c.commit))})
 		}
 	}
 }

@@ -38,6 +38,7 @@ type machine struct {
 	faulty  bool     // a fault has stopped its process, and will start the next one
 
 	electionTimeout string // ms. A leader with a longer one than the others outlasts the election of the next
+	noVote          bool
 }
 
 func member(i int) cluster.Node {
@@ -184,7 +185,8 @@ func (p *process) open() (*replica.Node, error) {
 	joins, disk := p.world.forming, smallDisk{stallingDisk{p.disk, p}}
 	node, err := replica.OpenDirectory(
 		replica.Directory{Path: dataDir, FS: disk, Self: member(p.index), Founder: joins && p.index == 0, Member: !joins},
-		replica.Options{Cluster: "5f3759df-0000-4000-8000-000000000000", Transport: p, Events: p.log, Fatal: func(line string) { panic(line) }})
+		replica.Options{Cluster: "5f3759df-0000-4000-8000-000000000000", Transport: p, Events: p.log, Fatal: func(line string) { panic(line) },
+			NoVote: p.world.machines[p.index].noVote})
 	p.world.net.mu.Lock()
 	defer p.world.net.mu.Unlock()
 	p.node = node
