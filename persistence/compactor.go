@@ -114,6 +114,7 @@ func (t *Tables) compactLoop() {
 func (t *Tables) compactNext() bool {
 	t.flushDeletions()
 	t.measureDisk()
+	t.trimManifests()
 	s, g := t.nextSegment()
 	if g != nil && g.gain > 4*g.cost+t.disk.unit() {
 		// After a large range delete, Pebble drops the covered tables without reading them, unless they are being compacted.

@@ -56,11 +56,12 @@ func (LowDisk) Error() string {
 }
 
 const (
-	lowDiskUnits = 4 // what flushes and the WAL may need after writes are refused
-	maxLogFile   = 64 << 20
-	minLogFile   = 256 << 10
-	maxLowDisk   = 1 << 30
-	plenty       = math.MaxInt64 / 8 // the free space of a file system that does not report it
+	lowDiskUnits    = 4 // what flushes and the WAL may need after writes are refused
+	manifestReserve = 4 // see reserve
+	maxLogFile      = 64 << 20
+	minLogFile      = 256 << 10
+	maxLowDisk      = 1 << 30
+	plenty          = math.MaxInt64 / 8 // the free space of a file system that does not report it
 )
 
 // unit is the size of the write buffer, of a WAL file and of the ballast: 64 MB, or 1/32 of a smaller disk.
@@ -138,7 +139,7 @@ func (d *disk) uncommitted() int64 {
 // reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, a new manifest,
 // and the edits of the current one, which can take three times as much before its rotation.
 func (t *Tables) reserve() int64 {
-	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + 4*t.manifestBytes()
+	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + manifestReserve*t.manifestBytes()
 }
 
 // resumeAt returns the free space at which refused writes are taken again.
@@ -247,7 +248,7 @@ func (t *Tables) check(ballast bool) {
 	if t.headroom() <= 0 && m.unflushed > d.unit()/16 {
 		t.applySoon() // the tables are smaller than the buffer
 	}
-	if t.compactor.garbage.Load() > max(t.headroom(), 0) && !t.compactor.busy.Load() {
+	if (d.refuse.Load() || t.compactor.garbage.Load() > max(t.headroom(), 0)) && !t.compactor.busy.Load() {
 		t.compactor.wake.send()
 	}
 }

@@ -45,6 +45,8 @@
 //   - A writable Open removes files named temporary.*.dbtmp, and tables that the manifest lacks. So we inspect a store read-only first.
 //   - Only the manifest that Peek names is needed. Open and each rotation write a new one before they remove any file (manifest.go),
 //     and they tolerate that an obsolete file is gone.
+//   - A manifest above MaxManifestFileSize is rotated once its edits have added or removed more tables than the store has. Excise drops
+//     whole tables in one edit, without a record that older releases cannot read (manifest_trim.go).
 //   - The encoding of a batch (package batchrepr) is stable. WAL records, Raft entries and the archive use it.
 //   - Logger.Fatalf must not return, or Pebble reports a lost write as successful.
 //   - Compact takes every table that overlaps the range, and in level 0 also those that overlap these. It does not wait 30 s

@@ -93,6 +93,7 @@ type segment struct {
 	bytes, live int64
 	bottom      int64  // bytes in the bottom level
 	bounds      int64  // see survey.bounds
+	upperBounds int64  // those of the tables above the bottom level
 	level0      int    // tables
 	tombstones  int64  // above the bottom level, in the tables whose statistics Pebble has read
 	last        []byte // the highest key at which a table above the bottom level begins or enters; nil: there is none
@@ -159,6 +160,7 @@ func (s *survey) add(t *pebble.SSTableInfo, level int, b boundaries) {
 			continue
 		}
 		g.last = slices.MaxFunc([][]byte{t.Smallest.UserKey, g.from, g.last}, bytes.Compare)
+		g.upperBounds += bounds / int64(last-first+1)
 		g.tombstones += int64(t.TableStats.NumDeletions) / int64(last-first+1)
 		if level == 0 {
 			g.level0, g.linked = g.level0+1, g.linked || i < last
@@ -216,7 +218,8 @@ func (c situation) tableLimit(s *survey) int {
 
 // choose returns the segment to compact, or nil.
 func (c situation) choose(s *survey) *segment {
-	var deepest, cheapest, old, oversized, littered *segment
+	var deepest, cheapest, old, oversized, littered, listed *segment
+	var reserved int64 // for the manifest entries that compactions would remove
 	for i := range s.segments {
 		g := &s.segments[i]
 		if g.last == nil || g.cost+g.listing > c.room {
@@ -237,6 +240,12 @@ func (c situation) choose(s *survey) *segment {
 		if g.tombstones >= max(maxTombstones, g.cost/tombstoneWorth) {
 			littered = g
 		}
+		// Long keys can compress so well that their tables are no garbage to speak of. The manifest has them uncompressed.
+		if gain := manifestReserve * g.upperBounds; 10*gain > g.cost {
+			if reserved += gain; listed == nil || g.upperBounds > listed.upperBounds {
+				listed = g
+			}
+		}
 	}
 	worthwhile := int64(10) // bytes written for each byte freed
 	if c.idle && c.headroom <= 0 {
@@ -253,6 +262,8 @@ func (c situation) choose(s *survey) *segment {
 		return cheapest
 	case littered != nil:
 		return littered
+	case reserved > max(c.headroom, c.unit/4):
+		return listed
 	case c.idle:
 		return old
 	}
