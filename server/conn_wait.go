@@ -23,6 +23,7 @@ const (
 	forStandIns   // a follower asks about its proxied clients (cluster_local.go)
 	forOwnCommit  // the client's earlier writes (cluster_flow.go)
 	forBacklog    // the followers are behind (cluster_flow.go)
+	forIndexes    // search indexes must show whether a write fits (index_wait.go)
 	forStream     // a link's item, for the log or an earlier stream (cluster_stream.go)
 	forScript     // a preempted one has its keys (sched_preempt.go)
 	forBatch      // it cannot be preempted until the open commit batch is submitted
@@ -49,6 +50,7 @@ var waitRules = [waitReasons]waitRule{
 	forStandIns:   {survivesClose: true},
 	forOwnCommit:  {survivesClose: true},
 	forBacklog:    {survivesClose: true},
+	forIndexes:    {survivesClose: true},
 	forStream:     {survivesClose: true, survivesStepDown: true},
 	forScript:     {survivesClose: true, keepsHalfClosed: true},
 	forBatch:      {survivesClose: true, keepsHalfClosed: true},

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
@@ -71,6 +72,11 @@ var waitCases = map[string]waitCase{
 	"backlog": {reason: forBacklog, command: "INCR a", afterClose: true, begin: func(r *waitRig) func() {
 		r.excess.Store(maxExcess + 1)
 		return func() { r.excess.Store(0); r.s.Wake() }
+	}},
+	"indexes": {reason: forIndexes, command: "INCR a", afterClose: true, begin: func(r *waitRig) func() {
+		r.s.Do(func() { r.s.config.MaxMemory = 1 << 40 })
+		r.s.setIndexWork(search.Pending{Wait: true})
+		return func() { r.s.setIndexWork(search.Pending{}) }
 	}},
 	"own commit": {reason: forOwnCommit, command: "INCR b\r\nINCR a", afterClose: true, begin: func(r *waitRig) func() {
 		r.excess.Store(1)

@@ -34,7 +34,9 @@ func (m *memoryUse) sizeStore() {
 // transaction: no key may vanish in the middle of a unit.
 func (m *memoryUse) evict() bool {
 	limit := int64(m.config.MaxMemory)
-	full := limit != 0 && m.used() > limit
+	m.indexWork = m.pendingIndexWork()
+	reserve := m.reserveForIndexes()
+	full := limit != 0 && m.used() > limit-reserve
 	if !full && !m.triggers.LettersUnchecked() || m.env.Loading || m.ks.InUnit() || m.paused.until != 0 || !m.member.leads ||
 		m.ks.Linked() {
 		return true
@@ -49,10 +51,32 @@ func (m *memoryUse) evict() bool {
 	for m.used() > limit && m.live.Memory() > max(limit/liveShare, liveMinimum) {
 		m.live.Shed()
 	}
+	limit -= reserve
 	if m.used() <= limit {
 		return true
 	}
 	return m.policy != engine.NoEviction && m.evictTo(limit)
+}
+
+// reserveForIndexes returns by how many bytes index builds lower maxmemory at present. Their need is an estimate, and an evicted key
+// does not come back. So eviction only keeps the data from growing while the estimate does not fit: it frees no more than writes add.
+func (m *memoryUse) reserveForIndexes() int64 {
+	need := m.indexWork.Reserved
+	if need == 0 {
+		m.dataCeiling = 0
+		return 0
+	}
+	room := m.indexRoom()
+	free := room.Limit - room.Used
+	if need <= free || m.policy == engine.NoEviction {
+		m.dataCeiling = 0
+		return need
+	}
+	data := m.ks.UsedMemory() - m.indexes.Memory()
+	if m.dataCeiling == 0 {
+		m.dataCeiling = data
+	}
+	return min(need, max(0, free+data-m.dataCeiling))
 }
 
 // timeExcess measures for INFO how long the memory stays above maxmemory. now is the uptime in ms.

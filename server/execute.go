@@ -145,6 +145,7 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
 		c.postpone(s.paused.reason(), args)
+	case s.indexWaits.concerns(c) && s.busy.depth == 0 && s.indexWaits.delaysWrite(c, x):
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
 		c.Tx.Queue(x.Spec, cloneArgs(args))
@@ -172,6 +173,10 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 			s.reject(c, nil, err.Error())
 		}
 		return true
+	}
+	if s.env.OutOfMemory && s.memory.indexWork.Reserved > 0 && definesIndexes(spec) {
+		room := s.memory.indexRoom()
+		s.env.OutOfMemory = room.Used > room.Limit
 	}
 	c.last = spec
 	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.DB, c, spec, c.out.Writer(), command.FromClient

@@ -29,10 +29,20 @@ type memoryUse struct {
 	store    *Store
 	triggers *trigger.Dispatcher
 	ownUnit  func(f func()) (ok bool)
+	indexes  indexMemory
 
 	stuck   bool // the last round of eviction could free nothing
 	policy  engine.EvictPolicy
 	startup int64 // bytes of the heap when the server was made
+
+	indexWork   search.Pending // as of the last call of evict
+	dataCeiling int64          // see reserveForIndexes; 0: none
+}
+
+// indexMemory is what memoryUse needs of search.Catalog.
+type indexMemory interface {
+	Memory() int64
+	Pending() search.Pending
 }
 
 // used returns the bytes that maxmemory limits: the data, the clients' buffers, live queries, and what an empty server
@@ -47,7 +57,7 @@ func (m *memoryUse) fits(total, more int64) bool {
 		return true
 	}
 	if m.policy == engine.NoEviction {
-		total = m.used() + more
+		total = m.used() + m.indexWork.Reserved + more
 	}
 	return total <= int64(m.config.MaxMemory)
 }
@@ -64,6 +74,14 @@ func (m *memoryUse) indexRoom() search.Room {
 	_, foreign := m.ks.Foreign() // eviction does not make room for the keys of a slot move
 	r.Used = m.used() - foreign
 	return r
+}
+
+// pendingIndexWork returns what unfinished index work means for a write now.
+func (m *memoryUse) pendingIndexWork() search.Pending {
+	if m.config.MaxMemory == 0 || m.env.Loading {
+		return search.Pending{}
+	}
+	return m.indexes.Pending()
 }
 
 // emptyServer is the most that counts for a server without data. Its heap may hold more: garbage, and in a test what the

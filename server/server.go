@@ -111,6 +111,7 @@ type Server struct {
 	tracked  tracker
 
 	indexes     search.Catalog
+	indexWaits  indexWaits
 	acl         accounts
 	params      storedParams
 	quarantine  quarantine

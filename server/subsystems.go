@@ -97,7 +97,9 @@ func (s *Server) wireServices() {
 		preempt: &s.preempt, chores: s.declareChores(), release: s.releaseSpare}
 	s.memory = memoryUse{config: cfg, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients, gc: &s.gc, latency: &s.latency,
 		live: &s.live, member: &s.member, paused: &s.paused, scripts: s.scripts, store: &s.store, triggers: &s.triggers,
-		ownUnit: s.ownUnit}
+		ownUnit: s.ownUnit, indexes: &s.indexes}
+	s.indexWaits = indexWaits{ks: ks, memory: &s.memory, specs: &s.specs, delays: &s.delays, preempt: &s.preempt, now: s.env.Nanotime,
+		retry: s.continueClient}
 	s.slowDisk = slowDisk{config: cfg, gate: &s.gate, member: &s.member, store: &s.store, isClientCommand: s.isClientCommand,
 		scriptEnded: s.scriptEnded, serveDuring: s.serveDuring, wake: s.Wake}
 	s.converter = converter{config: cfg, ks: ks, env: &s.env, ending: &s.ending, member: &s.member, memory: &s.memory,

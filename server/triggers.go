@@ -175,10 +175,11 @@ func (h *callbackHost) writable() bool {
 	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped && !h.full()
 }
 
-// full reports whether memory exceeds maxmemory, and eviction will not change that.
+// full reports whether memory, with what index builds still need, exceeds maxmemory, and eviction will not change that.
 func (h *callbackHost) full() bool {
-	s := h.s
-	return s.config.MaxMemory > 0 && s.memory.used() > int64(s.config.MaxMemory) && (s.memory.policy == engine.NoEviction || s.memory.stuck)
+	m := &h.s.memory
+	return m.config.MaxMemory > 0 && (m.policy == engine.NoEviction || m.stuck) &&
+		m.used()+m.pendingIndexWork().Reserved > int64(m.config.MaxMemory)
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {

@@ -53,8 +53,8 @@ type content struct {
 	termBytes  int
 	docBytes   int
 
-	queue    []string // invalid keys
-	queued   map[string]bool
+	queue    []string          // invalid keys
+	queued   map[string]bool   // the same; true if it had no document then
 	until    map[string]int64  // see engine.Peeked; an unfit document has it too, because its unfit field may expire
 	expiring btree.Set[string] // that time, followed by the key
 	lapsed   map[string]bool   // keys that were indexed without something expired
@@ -62,6 +62,7 @@ type content struct {
 	building bool
 	cursor   uint64
 	scanned  int
+	forecast forecast
 
 	stopped *stop // nil unless maxmemory has stopped the build; the content is then empty
 	settled int64 // memory when it was last up to date
@@ -134,20 +135,35 @@ func (ix *index) reset() {
 }
 
 func (ix *index) memory() int64 {
-	bytes := ix.termBytes + ix.docBytes + 4*len(ix.recent.ids)
+	bytes := 4*len(ix.recent.ids) + len(ix.fields)*fieldSize + 2*len(ix.definition)
 	for _, dict := range ix.stores {
 		if dict.vectors != nil {
-			bytes += dict.vectors.Memory()
+			bytes += dict.vectors.SampleMemory()
 		}
 	}
-	return int64(bytes) + int64(ix.records)*recordSize +
-		int64(len(ix.queue)+2*len(ix.until)+len(ix.lapsed))*entrySize + int64(len(ix.fields)*fieldSize+2*len(ix.definition))
+	return int64(bytes) + ix.contentMemory() + int64(len(ix.queue)+len(ix.lapsed))*entrySize
+}
+
+// contentMemory is the part of memory that grows with the documents.
+func (ix *index) contentMemory() int64 {
+	bytes := ix.termBytes + ix.docBytes
+	for _, dict := range ix.stores {
+		if dict.vectors != nil {
+			bytes += dict.vectors.Memory() - dict.vectors.SampleMemory()
+		}
+	}
+	return int64(bytes) + int64(ix.records)*recordSize + int64(2*len(ix.until))*entrySize
 }
 
 func (ix *index) invalidate(key []byte) {
-	if !ix.queued[string(key)] {
-		s := string(key)
-		ix.queued[s], ix.queue = true, append(ix.queue, s)
+	if _, ok := ix.queued[string(key)]; ok {
+		return
+	}
+	s := string(key)
+	isNew := ix.docs.find(s) == nil
+	ix.queued[s], ix.queue = isNew, append(ix.queue, s)
+	if isNew {
+		ix.forecast.newKeys++
 	}
 }
 
@@ -183,23 +199,30 @@ func (ix *index) advance() {
 		last := len(ix.queue) - 1
 		key := ix.queue[last]
 		ix.queue = slices.Delete(ix.queue, last, last+1)
+		if ix.queued[key] {
+			ix.forecast.newKeys--
+		}
 		delete(ix.queued, key)
 		if last == 0 && cap(ix.queue) > 4*largeBacklog {
 			ix.queue, ix.queued = nil, map[string]bool{}
 		}
+		before := ix.contentMemory()
 		ix.refresh(key)
+		ix.forecast.addQueued(ix.contentMemory() - before)
 	case ix.purgeable():
 		last := len(ix.retired) - 1
 		ix.purge(ix.docs.at(ix.retired[last]))
 		ix.retired = ix.retired[:last]
 	}
 	if ix.building { // in every call, so that writers cannot starve the build
+		before, docs := ix.contentMemory(), ix.docs.count
 		ix.cursor = ix.ks.DB(0).PeekKeys(ix.cursor, func(key []byte) {
 			ix.scanned++
 			if ix.covers(key) {
 				ix.refresh(string(key))
 			}
 		})
+		ix.forecast.addScanned(ix.cursor, ix.contentMemory()-before, ix.docs.count-docs)
 		ix.building = ix.cursor != 0
 	}
 }

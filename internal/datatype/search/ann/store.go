@@ -108,8 +108,11 @@ func (s *Store) Memory() int {
 	if s.graph != nil {
 		each += 4*s.graph.width(0) + 32
 	}
-	return s.live*each + 8*s.dimensions*len(s.sample)
+	return s.live*each + s.SampleMemory()
 }
+
+// SampleMemory returns the part of Memory that is freed once the store has enough vectors to choose its center.
+func (s *Store) SampleMemory() int { return 8 * s.dimensions * len(s.sample) }
 
 // Add stores the code of v, which it does not keep. If owner is 0, the slot is its own owner.
 func (s *Store) Add(owner uint32, v []float64) Slot {
