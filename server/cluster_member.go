@@ -92,9 +92,9 @@ func (s *Server) viewChanged() {
 	s.ks.KeepFormat, s.ks.MaxFormat = m.view.Format < engine.NewestFormat, byte(m.view.Format)
 	m.redirectRelays(m.view.Node(m.lastLeader))
 	if leader != 0 && leader != m.lastLeader {
-		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
 		m.lastLeader, m.leaderSeen = leader, s.clock.Uptime
 	}
+	s.sentinel.announce()
 	m.dismissClients()
 	if m.leads || leader != 0 && leader != m.view.Self && !m.view.Syncing {
 		s.router.unpark()

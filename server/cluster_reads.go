@@ -31,7 +31,7 @@ func (rt *router) confirmReads() bool {
 	}
 	held := false
 	for _, c := range rt.clients.dirty {
-		if from := c.out.Unconfirmed(); c.out.Grew(from) {
+		if from := c.out.Unconfirmed(); c.out.Grew(from) && c.kind != sentinelClient { // any follower would answer that one
 			rt.gate.hold(c, from, rt.ks.Turn())
 			held = true
 		}

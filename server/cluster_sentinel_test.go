@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // sentinelAddr is where node i answers questions to a Sentinel.
@@ -148,5 +150,64 @@ func TestSplitClosesSentinelClients(t *testing.T) {
 	s.Do((*shardHost)(s).Split)
 	if got, err := w.next(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("after the split: got %q, %v; want a closed connection", got, err)
+	}
+}
+
+func TestSentinelAdminCommands(t *testing.T) {
+	for _, mode := range []string{"auto", "sentinel"} {
+		c := newFakeCluster(t, 3, func(o *Options) { o.Config["requirepass"], o.Config["cluster-client-mode"] = "secret", mode })
+		admin := c.dial(0)
+		admin.expect("AUTH secret", "OK")
+		admin.expect("ACL SETUSER narrow on >pw +@all -cluster|failover", "OK")
+		admin.expect("ACL SETUSER oncall on >pw +cluster|failover", "OK")
+		for node := range 2 { // the leader, and a follower
+			c.elect(0)
+			w := newWire(t, dialNet(t, c.sentinelAddr(node)))
+			testwait.For(t, "the users and the leader", func() bool {
+				return strings.Contains(c.names(w.do("SENTINEL get-primary-addr-by-name any")), "PORT0") &&
+					newWire(t, dialNet(t, c.sentinelAddr(node))).do("AUTH oncall pw") == "OK"
+			})
+			c.nodes[0].server.await(t, "the leader", func() bool { return c.nodes[0].server.member.leads })
+			for _, step := range [][2]string{ // a command, and a part of its reply
+				{"SENTINEL HELP", "FAILOVER <master-name>"},
+				{"SENTINEL CONFIG GET Announce-P* loglevel", `["announce-port" "0" "loglevel" "notice"]`},
+				{"SENTINEL CONFIG SET loglevel debug", "-ERR SENTINEL CONFIG SET is not supported"},
+				{"SENTINEL FAILOVER any", "-NOAUTH"},
+				{"AUTH narrow pw", "OK"},
+				{"SENTINEL FAILOVER any", "-NOPERM User narrow has no permissions to run the 'cluster|failover' command"},
+				{"AUTH oncall pw", "OK"},
+				{"SENTINEL FAILOVER any bogus", "-ERR syntax error"},
+				{"SENTINEL FAILOVER typo", "-ERR No such master with that name"},
+				{"SENTINEL PRIMARY any", `"port" "PORT0"`},
+				{"SENTINEL FAILOVER any", "OK"},
+			} {
+				if got := c.names(w.do(step[0])); !strings.Contains(got, step[1]) {
+					t.Fatalf("mode %s, node %d: %s = %s, want %s", mode, node, step[0], got, step[1])
+				}
+			}
+			if c.nodes[0].View().Leader == c.nodes[0].id {
+				t.Fatalf("mode %s, node %d: the leader is the same after SENTINEL FAILOVER", mode, node)
+			}
+		}
+	}
+}
+
+func TestSentinelShowsWhoIsDown(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	w, events := newWire(t, dialNet(t, c.sentinelAddr(0))), newWire(t, dialNet(t, c.sentinelAddr(0)))
+	events.do("PSUBSCRIBE ?sdown")
+	for _, step := range []struct {
+		channel string
+		down    int
+	}{{"+sdown", 1}, {"-sdown", 0}} {
+		c.cut(2, step.down == 1)
+		want := `"` + step.channel + `" "slave ADDR2 127.0.0.1 PORT2 @ mymaster 127.0.0.1 PORT0"`
+		if got := c.names(events.read()); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		events.read() // of its Sentinel
+		if got := w.do("SENTINEL replicas mymaster"); strings.Count(got, "s-down-time") != step.down {
+			t.Errorf("after %s: got %s, want %d with s-down-time", step.channel, got, step.down)
+		}
 	}
 }

@@ -7,6 +7,7 @@ package server
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/cluster"
@@ -50,10 +51,11 @@ func (s *Server) listenSentinel() error {
 	t := &sentinelPort{hub: pubsub.Hub[*conn]{Send: s.pushes.send}, pushes: &s.pushes,
 		tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
 		Sentinel: sentinel.Sentinel{Config: s.config, Clock: &s.clock, Group: (*sentinelGroup)(&s.member), Port: port,
-			Version: reportedVersion(s.config)}}
+			Version: reportedVersion(s.config), Failover: s.sentinelFailover}}
 	t.table = command.NewTable(t.connectionCommands(s.connections.client(), s.connections.connection(), s.acl.Spec()), t.Commands(),
 		onlySpecs(t.hub.Commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
 	s.sentinel = t
+	t.announce()
 	return nil
 }
 
@@ -77,20 +79,51 @@ func (g *sentinelGroup) Priority(n *cluster.Node) int {
 	return 100 // the default
 }
 
-// announceMaster tells the port's subscribers that another node is the leader. t may be nil.
-func (t *sentinelPort) announceMaster(old, now *cluster.Node) {
-	if t == nil || old == nil || now == nil || old.ID == now.ID {
+// announce tells the port's subscribers how the group has changed. t may be nil.
+func (t *sentinelPort) announce() {
+	if t == nil {
 		return
 	}
-	t.pushes.immediately(func() {
-		for _, event := range t.SwitchEvents(old, now) {
-			t.hub.Deliver(&pubsub.Message{Channel: []byte("+switch-master"), Payload: event})
-		}
-	})
+	if events := t.Observe(); len(events) > 0 {
+		t.pushes.immediately(func() {
+			for _, e := range events {
+				t.hub.Deliver(&pubsub.Message{Channel: []byte(e.Channel), Payload: []byte(e.Payload)})
+			}
+		})
+	}
+}
+
+// sentinelFailover implements sentinel.Sentinel.Failover.
+func (s *Server) sentinelFailover(x *command.Ctx, translate func([]byte) []byte) error {
+	c, name := x.Client.(*conn), s.renames.current("cluster")
+	switch {
+	case name == "":
+		return errNoFailover
+	case s.env.Loading:
+		return command.ErrLoading
+	case s.busy.depth > 0:
+		return s.busy.refusal
+	case s.member.leads:
+		return s.waits.later(x, func(done func([]byte, error)) {
+			s.leadership.transfer(0, func(err error) {
+				reply := "+OK\r\n"
+				if err != nil {
+					reply = "-" + errorText(err) + "\r\n"
+				}
+				done(translate([]byte(reply)), nil)
+			})
+		})
+	case s.member.view.Syncing: // the user may have been removed
+		return errClusterDown
+	}
+	defer func(was bool) { c.SeesRaft = was }(c.SeesRaft)
+	c.SeesRaft = true // some modes refuse CLUSTER
+	return s.peers.askLeaderThen(x, [][]byte{[]byte(name), []byte("FAILOVER")}, translate)
 }
 
 const (
 	errSentinelPause command.Error = "ERR CLIENT PAUSE is not supported on the Sentinel port"
+	errNoFailover    command.Error = "ERR rename-command has disabled CLUSTER, and with it SENTINEL FAILOVER"
 	errNoMasterYet   command.Error = "IDONTKNOW this node has not heard of a leader yet: ask another Sentinel"
 )
 
@@ -141,23 +174,22 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 	c.Anonymous = false
 }
 
-// permit applies the user's permissions to CLIENT, COMMAND and ACL. A client that has not logged in may run those that concern only
-// its own connection, as on a Sentinel without a password. What finding the leader takes is open to every client.
+// permit applies the user's permissions to CLIENT, COMMAND, ACL and SENTINEL FAILOVER. A client that has not logged in may run those that
+// concern only its own connection, as on a Sentinel without a password. What finding the leader takes is open to every client.
 func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
-	spec := x.Spec
-	switch spec.FullName() {
-	case "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters", "sentinel|replicas", "sentinel|slaves":
+	spec, name := x.Spec, x.Spec.FullName()
+	switch name {
+	case "sentinel|failover":
+		name = "cluster|failover"
+	case "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters", "sentinel|replicas", "sentinel|slaves",
+		"sentinel|get-primary-addr-by-name", "sentinel|primary", "sentinel|primaries":
 		if c.s.member.mayMislead(c) {
 			return errNoMasterYet
 		}
 	case "client|getname", "client|id", "client|setinfo", "client|setname":
 		return nil
 	}
-	family := spec
-	if spec.Parent() != nil {
-		family = spec.Parent()
-	}
-	if family.Name != "client" && family.Name != "command" && family.Name != "acl" {
+	if family, _, _ := strings.Cut(name, "|"); family != "client" && family != "command" && family != "acl" && family != "cluster" {
 		return nil
 	}
 	if loggedIn := !c.in.Unauthenticated || c.User.Open(); !loggedIn {
@@ -166,7 +198,7 @@ func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
 		}
 		return nil
 	}
-	x.Spec = x.Env.Table.FindDeclared([]byte(spec.FullName())) // ACL rules refer to the server's table
+	x.Spec = x.Env.Table.FindDeclared([]byte(name)) // ACL rules refer to the server's table
 	err := c.Allowed(x)
 	x.Spec = spec
 	return err

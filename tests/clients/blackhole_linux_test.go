@@ -59,11 +59,14 @@ func TestBlackHoledLeader(t *testing.T) {
 	w := &writes{began: map[string]time.Time{}}
 	count := startDrivers(t, w, lab.Host(order[0]), lab.Host(order[1]), lab.Host(order[2]))
 	proctest.Await(t, "a write of every client", func() bool { return len(w.since(time.Time{})) == count })
-	all := w.since(time.Time{})
-
 	lab.Cut(leader, order[1], order[2], netlab.Outside)
+	w.wantRecovery(t, count, 5*time.Second)
+}
+
+// wantRecovery fails unless each of count clients completes a new call within limit.
+func (w *writes) wantRecovery(t *testing.T, count int, limit time.Duration) {
+	all := w.since(time.Time{})
 	cut, took := time.Now(), map[string]time.Duration{}
-	const limit = 5 * time.Second
 	proctest.Await(t, "the clients", func() bool {
 		for _, client := range w.since(cut) {
 			if took[client] == 0 {
@@ -148,18 +151,23 @@ func startDrivers(t *testing.T, w *writes, hosts ...string) (count int) {
 		programs = append(programs, exec.Command(*driver, "", string(addresses)))
 	}
 	for _, cmd := range programs {
-		cmd.Stderr = os.Stderr
-		cmd.StdinPipe()
-		out, _ := cmd.StdoutPipe()
-		start(t, cmd)
-		go func() {
-			for lines := bufio.NewScanner(out); lines.Scan(); {
-				client, began := "", int64(0)
-				if _, err := fmt.Sscan(lines.Text(), &client, &began); err == nil {
-					w.add(client, time.UnixMilli(began))
-				}
-			}
-		}()
+		w.follow(t, cmd)
 	}
 	return 3 * (1 + len(programs))
+}
+
+// follow starts a program that prints a client's name and the start of the call after each success.
+func (w *writes) follow(t *testing.T, cmd *exec.Cmd) {
+	cmd.Stderr = os.Stderr
+	cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	start(t, cmd)
+	go func() {
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			client, began := "", int64(0)
+			if _, err := fmt.Sscan(lines.Text(), &client, &began); err == nil {
+				w.add(client, time.UnixMilli(began))
+			}
+		}
+	}()
 }

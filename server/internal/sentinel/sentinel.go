@@ -4,6 +4,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,6 +20,9 @@ import (
 
 // maxMasterNames is how many names of the master are remembered.
 const maxMasterNames = 100
+
+// downAfter is the silence after which a node counts as dead.
+const downAfter = time.Second
 
 // Group is this node's view of its Raft group.
 type Group interface {
@@ -42,9 +46,14 @@ type Sentinel struct {
 	Group   Group
 	Port    int
 	Version string // of Redis, as the server reports it
+	// Failover transfers leadership, and then replies what translate makes of the reply to CLUSTER FAILOVER.
+	Failover func(x *command.Ctx, translate func(reply []byte) []byte) error
 
 	// names are those that clients use for the master. Any name is accepted, and remembered because events must carry it.
 	names []string
+
+	announced announced
+	events    []Event // of the running Observe
 }
 
 func (t *Sentinel) hasLeader() bool { return t.Group.View().Node(t.Group.View().Leader) != nil }
@@ -64,7 +73,7 @@ func (t *Sentinel) Commands() []command.Spec {
 			Summary: "Returns the replication role."},
 		{Name: "sentinel", Arity: -2, Since: "2.8.4",
 			Summary: "A container for Sentinel commands.",
-			Sub: []command.Spec{
+			Sub: append(t.adminCommands(), []command.Spec{
 				{Name: "ckquorum", Arity: 3, Since: "2.8.4", Do: t.ckquorum,
 					Summary: "Checks whether another node could become the leader."},
 				{Name: "get-master-addr-by-name", Arity: 3, Since: "2.8.4", Do: t.masterAddr,
@@ -81,7 +90,15 @@ func (t *Sentinel) Commands() []command.Spec {
 					Summary: "Returns the other nodes as Sentinels."},
 				{Name: "slaves", Arity: 3, Since: "2.8.4", Do: t.replicas,
 					Summary: "Returns the state of the other nodes."},
-			}},
+
+				// Valkey's names.
+				{Name: "get-primary-addr-by-name", Arity: 3, Since: "8.0.0", Do: t.masterAddr,
+					Summary: "Returns the address of the leader."},
+				{Name: "primaries", Arity: 2, Since: "8.0.0", Do: t.masters,
+					Summary: "Returns the state of the leader, in a list."},
+				{Name: "primary", Arity: 3, Since: "8.0.0", Do: t.master,
+					Summary: "Returns the state of the leader."},
+			}...)},
 	})
 }
 
@@ -201,13 +218,18 @@ func fields(r command.Reply, namesAndValues ...any) {
 
 // replyNode writes what Sentinel says of any server, and then more.
 func (t *Sentinel) replyNode(r command.Reply, name string, n *cluster.Node, port int, flags string, more ...any) {
-	if !n.Alive {
+	var downTimes []any // rueidis goes by whether the first is present
+	if ms, down := t.downTime(n); down {
+		downTimes = []any{"s-down-time", ms}
 		flags += ",s_down,disconnected"
 	}
+	if strings.Contains(flags, "o_down") {
+		downTimes = append(downTimes, "o-down-time", t.Clock.Uptime-cmp.Or(t.announced.oDown, t.Clock.Uptime))
+	}
 	silent := n.Lag.Milliseconds()
-	fields(r, append([]any{"name", name, "ip", n.Host, "port", port, "runid", n.Name(), "flags", flags,
-		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silent,
-		"last-ping-reply", silent, "down-after-milliseconds", 1000}, more...)...)
+	fields(r, slices.Concat([]any{"name", name, "ip", n.Host, "port", port, "runid", n.Name(), "flags", flags,
+		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silent, "last-ping-reply", silent},
+		downTimes, []any{"down-after-milliseconds", downAfter.Milliseconds()}, more)...)
 }
 
 func (t *Sentinel) replyMaster(r command.Reply, name string) {
@@ -236,9 +258,12 @@ func (t *Sentinel) replyReplica(r command.Reply, n *cluster.Node) {
 }
 
 func (t *Sentinel) replySentinel(r command.Reply, n *cluster.Node) {
-	t.replyNode(r, n.Name(), n, n.Port+t.Port-t.Config.AnyPort(), "sentinel",
+	t.replyNode(r, n.Name(), n, t.portOf(n), "sentinel",
 		"last-hello-message", n.Lag.Milliseconds(), "voted-leader", "?", "voted-leader-epoch", 0)
 }
+
+// portOf returns the Sentinel port of a node.
+func (t *Sentinel) portOf(n *cluster.Node) int { return n.Port + t.Port - t.Config.AnyPort() }
 
 // replyNodes writes a list of all nodes but one.
 func (t *Sentinel) replyNodes(r command.Reply, but uint64, write func(command.Reply, *cluster.Node)) {
@@ -250,12 +275,4 @@ func (t *Sentinel) replyNodes(r command.Reply, but uint64, write func(command.Re
 		}
 	}
 	r.EndArray(mark, n)
-}
-
-// SwitchEvents returns the messages for the channel +switch-master after a change of the leader.
-func (t *Sentinel) SwitchEvents(old, now *cluster.Node) (events [][]byte) {
-	for _, name := range t.withConfigured(t.names...) {
-		events = append(events, fmt.Appendf(nil, "%s %s %d %s %d", name, old.Host, old.Port, now.Host, now.Port))
-	}
-	return events
 }
