@@ -52,8 +52,8 @@ func (a *App) clusterCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "status", Usage: "show the leader, the last election and each follower's lag; or every shard",
 				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check",
-					Usage: "exit with code 1 unless every slot has one reachable owner, all shards reach each other " +
-						"and all nodes belong to one cluster and are not loading"}}, flags...),
+					Usage: "exit with code 1 if writes stall or are refused, or unless every slot has one reachable owner, " +
+						"all shards reach each other and all nodes belong to one cluster and are not loading"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err

@@ -31,6 +31,10 @@ type View struct {
 	ElectionTimeout time.Duration
 	// Preferred is a ready node with a better priority, to which the leader should transfer leadership, or 0.
 	Preferred uint64
+	// Uncommitted is the age of the leader's oldest write that is not committed. Followers have it from the leader.
+	Uncommitted time.Duration
+	// LeaderRefuses says that the leader takes no new data, because its disk or those of too many followers are full.
+	LeaderRefuses bool
 }
 
 // A Node is one member of a cluster.
@@ -47,6 +51,7 @@ type Node struct {
 	PeerPort int `json:",omitempty"` // for other nodes; 0: Port + PeerOffset. See Peer and WithPeer
 
 	RoundTrip time.Duration `json:"-"` // from this node, in whole ms
+	Awaited   Cause         `json:"-"` // why an old uncommitted write waits for it; 0: none does
 
 	// What the node says of itself. Only the leader knows that of others.
 	Priority int  `json:"-"` // replica-priority
@@ -54,6 +59,7 @@ type Node struct {
 	Loading  bool `json:"-"` // it has no keyspace
 	Applying bool `json:"-"` // its keyspace lags
 	DiskFull bool `json:"-"`
+	Stalled  bool `json:"-"` // its disk
 }
 
 // Node returns the node with an id, nil if the view has none.

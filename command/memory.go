@@ -119,7 +119,7 @@ func usage(c *Ctx) MemoryUsage {
 }
 
 func memoryStats(c *Ctx) error {
-	c.KS.SawAll()
+	c.KS.ReadNow() // statistics wait for no commit, but they change by themselves
 	u := usage(c)
 	keys, used, full := int64(0), c.KS.UsedMemory(), 0
 	overhead := u.Startup + u.Clients + u.Scripts + u.Functions

@@ -41,6 +41,8 @@ const (
 	// NodeLocal marks the commands that show or change one node of a cluster. They act on the node that the client has dialled, even if
 	// its other commands are proxied to the leader. Together with ClusterWide, the arguments decide.
 	NodeLocal
+	// Diagnostic marks statistics and settings of the connection that are not NodeLocal. See Spec.IsDiagnostic.
+	Diagnostic
 )
 
 // Grows are the flags of commands that may add data. Deleting is never refused.
@@ -52,7 +54,7 @@ var flagNames = [...]string{"write", "readonly", "denyoom", "admin", "pubsub", "
 
 // hiddenFlags are flags that COMMAND INFO does not show, as in Redis.
 const hiddenFlags = SentinelOnly | Protected | MayReplicate | Internal | TouchesArbitraryKeys | Derives |
-	Subscribed | LeaderOnly | ClusterWide | NodeLocal
+	Subscribed | LeaderOnly | ClusterWide | NodeLocal | Diagnostic
 
 // Group is the group of COMMAND DOCS.
 type Group string
@@ -124,6 +126,12 @@ func (s *Spec) CallFlags(args [][]byte) Flags {
 		return s.Flags
 	}
 	return s.FlagsOf(s, args)
+}
+
+// IsDiagnostic reports whether the command concerns a node or the connection, and so must answer while commits stall. Its reply waits only
+// for the keys and rows that its handler reads.
+func (s *Spec) IsDiagnostic() bool {
+	return s.Flags&(NodeLocal|Diagnostic) != 0 || s.Group == GroupConnection
 }
 
 // ID is the command's number in its table, dense from 0, subcommands included.

@@ -114,6 +114,10 @@ func (f *findings) since(to *finding, series int, limit float32) {
 }
 
 func (f *findings) store(p *point, now *reading) {
+	if nodes := now.info["commit_waits_for"]; nodes != "" {
+		const text = "Commits have stalled for %.0f s, so writes get no reply. They wait for %s."
+		f.add(true, "cluster", text, now.number("oldest_uncommitted_ms")/1000, nodes)
+	}
 	if now.number("store_refusing_writes") == 1 {
 		f.add(true, "", "Writes are refused: the disk is nearly full. Delete keys or old backups, and writes resume by themselves.")
 	} else if free := now.number("store_disk_free_bytes"); free > 0 && free < lowDisk {

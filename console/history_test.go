@@ -97,6 +97,9 @@ func TestFindings(t *testing.T) {
 			"Keys are evicted at 5.0 per second: the data no longer fits in 1 MB."},
 		{"full disk", func(int) *reading { return figures(time.Time{}, "store_refusing_writes:1") },
 			"Writes are refused: the disk is nearly full. Delete keys or old backups, and writes resume by themselves."},
+		{"stalled commits", func(int) *reading {
+			return figures(time.Time{}, "oldest_uncommitted_ms:3000", "commit_waits_for:b:6379 (disk stalled)")
+		}, "Commits have stalled for 3 s, so writes get no reply. They wait for b:6379 (disk stalled)."},
 		{"errors", func(i int) *reading {
 			return figures(time.Time{}, fmt.Sprint("total_commands_processed:", i*100), "# Errorstats", fmt.Sprint("errorstat_WRONGTYPE:count=", i*30))
 		}, "30 % of commands fail."},

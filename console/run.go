@@ -57,7 +57,7 @@ func (c *Console) connect(r *http.Request, user, password string) (*conn, error)
 	}
 	answer, err := x.exchange(first)
 	var refused []struct{ Error string }
-	if err == nil && json.Unmarshal(answer, &refused) == nil && !strings.HasPrefix(refused[0].Error, "NOPERM") {
+	if err == nil && json.Unmarshal(answer, &refused) == nil && !passedLogin(refused[0].Error) {
 		err = respclient.Error(refused[0].Error)
 	}
 	if err != nil {
@@ -70,6 +70,12 @@ func (c *Console) connect(r *http.Request, user, password string) (*conn, error)
 	}
 	x.exchange(hints...) // if it fails, the next exchange does
 	return x, nil
+}
+
+// passedLogin reports whether the server gives an error only to clients that are logged in.
+func passedLogin(refusal string) bool {
+	code, _, _ := strings.Cut(refusal, " ")
+	return code == "NOPERM" || code == "MISCONF" || code == "BUSY"
 }
 
 // status returns the HTTP status for an error of the server or of the connection.

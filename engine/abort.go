@@ -16,8 +16,10 @@ func (ks *Keyspace) Abort() (saw uint64, err error) {
 	saw = u.saw
 	ks.mend(touches)
 	ks.Rollback()
-	if ks.UnitTouched() { // named rows whose changes stand: see TouchRow
-		ks.gate.wroteNamed(ks.turn.seq)
+	for _, t := range ks.turn.touches.Slice(u.first) {
+		if t.kind == touchNamed { // its change stands: see TouchRow
+			ks.wroteRow(ks.span(t.name))
+		}
 	}
 	ks.objects.recount()
 	c.touched(touches, arena, undo)

@@ -288,7 +288,7 @@ func (ks *Keyspace) detach(f *accessSets) bool {
 			turn.arena = append(turn.arena, ks.span(t.name)...)
 			turn.touches.Append(touch{kind: touchNamed, name: span{from, uint32(len(turn.arena))}})
 			*t = touch{kind: touchShape, name: t.name} // the name is for the change feed
-			ks.gate.wroteNamed(ks.turn.seq)
+			ks.wroteRow(ks.span(t.name))
 		}
 	}
 	u.suspension.changes, u.suspension.detached = turn, true

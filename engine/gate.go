@@ -6,7 +6,7 @@ package engine
 type gate struct {
 	places    *[gatePlaces]uint64
 	all       uint64 // last turn that wrote a whole database
-	named     uint64 // last turn that wrote a named row
+	rows      pendingRows
 	outside   uint64 // last turn on which state outside the keyspace depends: see UseOutsideState
 	last      uint64 // last turn that wrote anything
 	committed uint64 // all turns up to this one are durable
@@ -34,22 +34,6 @@ func (g *gate) wroteAll(turn uint64) {
 	if !g.off {
 		g.all, g.last = turn, turn
 	}
-}
-
-func (g *gate) wroteNamed(turn uint64) {
-	if !g.off {
-		g.named, g.last = turn, turn
-	}
-}
-
-// SawNamed returns the newest turn that wrote a named row, or 0 if that turn is durable. Named rows hold
-// users, parameters, scripts and libraries. These decide what any command may do and what it replies, so
-// every unit counts as having read them.
-func (ks *Keyspace) SawNamed() uint64 {
-	if g := &ks.gate; g.named > g.committed {
-		return g.named
-	}
-	return 0
 }
 
 // read notes that the unit looked at key.
@@ -122,4 +106,9 @@ func (ks *Keyspace) changedOutsideState(o Outcome) {
 func (ks *Keyspace) OpenGate() { ks.gate.off = true }
 
 // Committed notes that every turn up to seq is durable.
-func (ks *Keyspace) Committed(seq uint64) { ks.gate.committed = max(ks.gate.committed, seq) }
+func (ks *Keyspace) Committed(seq uint64) {
+	g := &ks.gate
+	if g.committed = max(g.committed, seq); g.rows.turns != nil {
+		g.rows.forget(g.committed)
+	}
+}

@@ -129,7 +129,7 @@ func (ks *Keyspace) Begin(undo bool) {
 		ks.leaveTakenInstant()
 	}
 	ks.unit = unit{active: true, applied: ks.Following, undo: undo, undone: undo, first: ks.turn.touches.Len(), arena: len(ks.turn.arena),
-		events: len(ks.events.list), dirty: ks.stats.Dirty, objects: ks.objects.used, saw: ks.SawNamed()}
+		events: len(ks.events.list), dirty: ks.stats.Dirty, objects: ks.objects.used, saw: ks.SettingsTurn()}
 }
 
 // InUnit reports whether a unit is running.
@@ -220,7 +220,7 @@ func (ks *Keyspace) finishTouches(u *unit) {
 			ks.objects.strings.put(t.undo)
 			t.undo = nil
 		case touchNamed:
-			ks.gate.wroteNamed(ks.turn.seq)
+			ks.wroteRow(ks.span(t.name))
 			t.undo = nil
 		default:
 			t.undo = nil

@@ -39,7 +39,7 @@ type descriptions struct {
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	scriptWait, scriptWaitMax, scriptLongWaits                          *prometheus.Desc
-	memory, memoryLimit                                                 *prometheus.Desc
+	memory, memoryLimit, awaited                                        *prometheus.Desc
 }
 
 func newCollector(figures func(context.Context) (server.Figures, error)) *collector {
@@ -62,6 +62,7 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		replicaUp:     desc("replica_up", "1 if the leader has heard from a follower within the last second.", "replica"),
 		replicaOffset: desc("replica_offset", "Last Raft log index replicated to a follower.", "replica"),
 		unreachable:   desc("peer_unreachable", "1 for each member of its Raft group, and each shard, that this node does not hear.", "peer"),
+		awaited:       desc("commit_waits_for", "1 for each node that a commit has been waiting for since 2 s or more.", "peer", "cause"),
 		alternate:     desc("peer_alternate_secret", "1 for each node that is connected by cluster-secret-alternate.", "peer"),
 		turns: desc("loop_turn_duration_seconds",
 			"Duration of event-loop iterations. A new command waits for the current iteration."),
@@ -185,6 +186,11 @@ func (c *collector) collectInfo(p page, in info) {
 			prefix := map[string]string{"unreachable_shards": "shard "}[name]
 			for _, peer := range slices.Compact(slices.Sorted(strings.SplitSeq(value, ","))) { // a replaced node has two identities
 				p.gauge(c.d.unreachable, 1, prefix+peer)
+			}
+		case name == "commit_waits_for":
+			for _, item := range slices.Compact(slices.Sorted(strings.SplitSeq(value, ", "))) {
+				peer, cause, _ := strings.Cut(strings.TrimSuffix(item, ")"), " (")
+				p.gauge(c.d.awaited, 1, peer, cause)
 			}
 		case name == "alternate_secret_peers" && value != "":
 			for peer := range strings.SplitSeq(value, ",") {

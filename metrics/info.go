@@ -106,6 +106,8 @@ func fields() []field {
 		{info: "live_displaced", name: "live_displaced_total", help: "Live queries that have given way to another user."},
 		{info: "live_messages", name: "live_messages_total", help: "Results sent to subscribers of live queries."},
 
+		{info: "oldest_uncommitted_ms", unit: milli, name: "oldest_uncommitted_seconds",
+			help: "Age of the oldest write that is not committed. A follower shows that of its leader."},
 		{info: "store_turns", name: "store_turns_total", help: "Commit batches submitted to the store."},
 		{info: "store_commit_bytes", name: "store_commit_bytes_total", help: "Bytes of rows committed."},
 		{info: "store_queued_bytes", name: "store_queued_bytes", help: "Bytes of rows that wait to be committed."},

@@ -143,6 +143,25 @@ func (s *Store) Batch() engine.RowWriter {
 	return &s.rows
 }
 
+// AwaitRoom waits for at most limit until Batch would not block, and reports whether that is so.
+func (s *Store) AwaitRoom(limit time.Duration) bool {
+	if int(s.counters.queued.Load()) <= s.opts.QueueBytes {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if limit > 0 && s.full() {
+		began := time.Now()
+		s.counters.waits.Add(1)
+		defer reportWait(s.onBlocked, began)
+		defer time.AfterFunc(limit, s.wake).Stop()
+		for s.full() && !s.failed.Load() && time.Since(began) < limit {
+			s.room.Wait()
+		}
+	}
+	return !s.full() || s.failed.Load()
+}
+
 // Queued returns how many bytes of rows wait in memory for the log or for Pebble. Any goroutine may call it.
 func (s *Store) Queued() int { return int(s.counters.queued.Load() + s.applier.waiting.Load()) }
 

@@ -65,6 +65,7 @@ type core struct {
 	time      *timekeeper
 	staleness staleness
 	space     space
+	stall     stall
 	formats   map[uint64]formatReport // by node
 
 	marks [60]uint64 // what was committed at the end of each of the last seconds, the newest first
@@ -128,6 +129,7 @@ func (c *core) tick(now int64) {
 	if now-c.lastTick < int64(tickEvery) {
 		return
 	}
+	c.notePause(time.Duration(now - c.lastTick))
 	c.lastTick = now
 	c.ticks++
 	if c.ticks%int64(time.Second/tickEvery) == 0 {
@@ -137,6 +139,7 @@ func (c *core) tick(now int64) {
 	c.tickRaft()
 	c.measureFlow()
 	c.watchReadiness()
+	c.watchStall()
 	c.time.compareWalls(now, c.id, c.members.Voters)
 	c.expireReads()
 	if c.state == raft.StateLeader && c.ticks%heartbeatTicks == 0 {
@@ -190,6 +193,9 @@ func (c *core) step(now int64, m *raftpb.Message) {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.GetTerm() >= c.term {
 			c.refuses = c.ticks + c.timing.ticks()
+			if m.GetType() == raftpb.MsgHeartbeat {
+				c.stall.hear(now, m)
+			}
 		}
 		if !c.takes(m) {
 			c.refuseEntries(m)
@@ -258,6 +264,7 @@ func (c *core) ready() (w work) {
 	c.settleProbes()
 	w.messages = append(w.messages, c.out...)
 	c.time.attach(c.now, w.messages)
+	c.stall.attach(w.messages)
 	w.calls, w.lines, w.copyFrom = c.calls, c.lines, c.copies
 	if c.renewed {
 		w.members = slices.Clone(c.members.Nodes)
@@ -291,7 +298,7 @@ func (c *core) note(rd *raft.Ready) {
 			c.change.end(c, errLost)
 		}
 		if s.Lead != c.leader {
-			c.leader = s.Lead
+			c.leader, c.stall.report = s.Lead, stallReport{}
 			c.noteLeader()
 			if c.leader != 0 {
 				c.askAgain()

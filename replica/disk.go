@@ -58,7 +58,7 @@ func (c *core) watchDisk() {
 	if len(c.disk.writes) == 0 || c.disk.writes[0].last > c.commit || c.transferring.to != 0 {
 		return
 	}
-	waits := time.Duration(c.now - c.disk.writes[0].began)
+	waits := c.diskWait()
 	if waits < stallTime && c.disk.lacks(c.commit) < stallBytes {
 		return
 	}

@@ -432,11 +432,13 @@ func (n *Node) end(err error) {
 // Close ends the node. Its server has closed its Store before. If this node leads, it gives the lead away first, so that the
 // others need not find out that it is gone.
 func (n *Node) Close() error {
-	moved := make(chan struct{})
-	n.Transfer(0, func(error) { close(moved) })
-	select {
-	case <-moved:
-	case <-time.After(2 * n.View().ElectionTimeout):
+	if view := n.View(); view.Uncommitted < cluster.StallTime { // else no follower can catch up
+		moved := make(chan struct{})
+		n.Transfer(0, func(error) { close(moved) })
+		select {
+		case <-moved:
+		case <-time.After(2 * view.ElectionTimeout):
+		}
 	}
 	close(n.stop)
 	if n.measured != nil {

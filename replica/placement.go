@@ -36,7 +36,8 @@ const (
 	statusBehind             // its keyspace lags
 	statusWilling            // to become the leader
 	statusNoVote
-	statusHolds // it has made this node the leader although another one is better
+	statusHolds   // it has made this node the leader although another one is better
+	statusStalled // its disk
 
 	priorityShift = 32
 )
@@ -99,6 +100,9 @@ func (c *core) status(id uint64) nodeStatus {
 	}
 	if c.leader == p.chosen && c.now < p.holdUntil {
 		s |= statusHolds
+	}
+	if c.diskWait() >= suspectTime {
+		s |= statusStalled
 	}
 	return s
 }

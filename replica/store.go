@@ -222,7 +222,12 @@ func (s *Store) SetFsync(policy string) error {
 const syncTime = 5 * time.Second
 
 // Sync returns when every turn handed over is durable. It fails if the commits stop.
-func (s *Store) Sync() error {
+func (s *Store) Sync() error { return s.sync(false) }
+
+// SyncUnlessStalled is Sync for a shutdown. It also fails once the oldest write has waited for cluster.StallTime, however large it is.
+func (s *Store) SyncUnlessStalled() error { return s.sync(true) }
+
+func (s *Store) sync(hurries bool) error {
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -231,7 +236,7 @@ func (s *Store) Sync() error {
 		if c.commit != commit {
 			commit, since = c.commit, n.now()
 		}
-		if time.Duration(n.now()-since) > c.commitTimeout() || !c.leads() {
+		if time.Duration(n.now()-since) > c.commitTimeout() || !c.leads() || hurries && c.stall.report.age >= cluster.StallTime {
 			return errors.New("sync: a majority has not acknowledged the latest commits")
 		}
 	}

@@ -121,7 +121,7 @@ func (c *core) view(start time.Time) *cluster.View {
 		node.Match, node.Learner, node.Alive = match[n.ID], !c.members.votes(n.ID), c.hears(n.ID)
 		status := c.status(n.ID)
 		node.Priority, node.NoVote = status.priority(), status&statusNoVote != 0
-		node.Loading, node.Applying = status&statusLoading != 0, status&statusBehind != 0
+		node.Loading, node.Applying, node.Stalled = status&statusLoading != 0, status&statusBehind != 0, status&statusStalled != 0
 		if n.ID != c.id {
 			node.DiskFull = c.state == raft.StateLeader && c.space.reports[n.ID].low
 			node.Lag, node.RoundTrip = c.silence(n.ID), c.timing.roundTrips[n.ID].Truncate(time.Millisecond)
@@ -135,6 +135,7 @@ func (c *core) view(start time.Time) *cluster.View {
 		}
 		v.Nodes = append(v.Nodes, node)
 	}
+	c.showStall(v)
 	return v
 }
 
@@ -142,5 +143,5 @@ func (c *core) view(start time.Time) *cluster.View {
 func same(a, b *cluster.View) bool {
 	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why && a.Format == b.Format &&
 		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && a.ElectionTimeout == b.ElectionTimeout &&
-		a.Preferred == b.Preferred && slices.Equal(a.Nodes, b.Nodes)
+		a.Preferred == b.Preferred && a.Uncommitted == b.Uncommitted && a.LeaderRefuses == b.LeaderRefuses && slices.Equal(a.Nodes, b.Nodes)
 }

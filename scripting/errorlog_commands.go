@@ -27,7 +27,7 @@ func (l *errorLog) subcommands() []command.Spec {
 	const flags, categories = command.NoScript | command.Admin, "-group" // applications have @scripting
 	return []command.Spec{
 		{Name: "errors", Arity: -2, Since: "extension", Do: adminOnly(l.scriptErrors),
-			Flags: flags, Categories: categories,
+			Flags: flags | command.Diagnostic, Categories: categories,
 			Syntax:     "[sha1 | function] [RESET]",
 			Summary:    "Returns or clears the log of failed scripts, functions and Lua commands.",
 			Complexity: "O(N) with N being the length of the log"},

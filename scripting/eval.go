@@ -92,6 +92,7 @@ func (r *Runtime) evalsha(c *command.Ctx, readOnly bool) error {
 	if _, err := numkeys(c); err != nil {
 		return err
 	}
+	r.useScript(c.Args[1])
 	s := r.script(c.Args[1])
 	if s == nil {
 		return command.ErrNoScript

@@ -35,6 +35,7 @@ func (r *Runtime) recordEffect(spec *command.Spec, args [][]byte) {
 //
 // A script with the shebang "#!lua function=name" stands for FCALL name, as in the debugger.
 func (r *Runtime) scriptExplain(c *command.Ctx) error {
+	r.useScripts()
 	inner := *c
 	inner.Args = c.Args[1:]
 	prepare := r.explainScript

@@ -5,6 +5,7 @@ package scripting
 // the next start tries again.
 
 import (
+	"crypto/sha1"
 	"maps"
 	"slices"
 	"strings"
@@ -170,6 +171,20 @@ func (r *Runtime) SetAside() (list []SetAside) {
 func (r *Runtime) touchScript(sha string) {
 	r.opt.KS.TouchRow(append([]byte{scriptRows}, sha...), nil)
 }
+
+// useScript makes the reply wait until it is durable that a script was loaded or flushed.
+func (r *Runtime) useScript(sha []byte) {
+	if ks := r.opt.KS; ks.KindTurn(scriptRows) != 0 {
+		var lower [2 * sha1.Size]byte
+		for i := range copy(lower[:], sha) {
+			lower[i] |= 'a' - 'A' // digits have that bit already
+		}
+		ks.DependOn(ks.RowTurn(scriptRows, lower[:]))
+	}
+}
+
+// useScripts is useScript for all scripts and their names.
+func (r *Runtime) useScripts() { r.opt.KS.DependOn(r.opt.KS.SawNamed()) }
 
 // FlushScripts forgets every script.
 func (r *Runtime) FlushScripts() {

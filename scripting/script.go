@@ -33,7 +33,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Summary:    "Returns helpful text about the different subcommands.",
 			Complexity: "O(1)"},
 		{Name: "kill", Arity: -2, Since: "2.6.0", Do: r.scriptKill,
-			Flags:      command.NoScript | command.AllowBusy,
+			Flags:      command.NoScript | command.AllowBusy | command.Diagnostic,
 			Syntax:     "[FORCE]",
 			Summary:    "Terminates a server-side Lua script during execution.",
 			Complexity: "O(1)",
@@ -69,7 +69,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Summary:    "Enables or disables profiling of a script or function, or returns its line profile.",
 			Complexity: "O(1)"},
 		{Name: "stats", Arity: -2, Since: "extension", Do: r.scriptStats,
-			Flags:      command.NoScript,
+			Flags:      command.NoScript | command.Diagnostic,
 			Syntax:     "[sha1 | function] [RESET]",
 			Summary:    "Returns counters and run times of a script or function, or of all.",
 			Complexity: "O(N) with N being the number of scripts"},
@@ -93,6 +93,7 @@ func (r *Runtime) scriptLoad(c *command.Ctx) error {
 		}
 	}
 	r.keepScript(s)
+	r.useScript(sha[:])
 	c.Reply.Bulk(sha[:])
 	return nil
 }
@@ -118,6 +119,7 @@ func (vm *interpreter) tellLoaded(name, source string) {
 func (r *Runtime) scriptExists(c *command.Ctx) error {
 	c.Reply.Array(len(c.Args) - 2)
 	for _, sha := range c.Args[2:] {
+		r.useScript(sha)
 		if r.script(sha) != nil {
 			c.Reply.Int(1)
 		} else {
@@ -131,6 +133,7 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 	if len(c.Args) > 3 || len(c.Args) == 3 && !c.Is(2, "sync") && !c.Is(2, "async") {
 		return errFlushMode
 	}
+	r.useScripts()
 	r.FlushScripts()
 	if r.OnFlush != nil {
 		r.OnFlush()
@@ -142,6 +145,7 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 const errHiddenScript command.Error = "NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys"
 
 func (r *Runtime) scriptShow(c *command.Ctx) error {
+	r.useScripts()
 	if s := r.scriptCalled(c.Args[2]); s != nil && !r.seesSource(c, s) {
 		return errHiddenScript
 	} else if s != nil {

@@ -319,6 +319,7 @@ const describedEffort = 4 << 10
 
 // scriptList describes the cached scripts. SCRIPT LIST
 func (r *Runtime) scriptList(c *command.Ctx) error {
+	r.useScripts()
 	scripts := slices.SortedFunc(maps.Values(r.scripts.bySHA), func(a, b *script) int { return strings.Compare(a.sha, b.sha) })
 	c.Reply.Array(len(scripts))
 	for _, s := range scripts {

@@ -3,7 +3,7 @@ package server
 // Backpressure for writers that outrun the links to the followers. Their commands wait, and their sockets are not read, while readers and
 // clients with one small write at a time continue. Without it the backlog would grow until the store blocks the whole loop.
 //
-// The loop runs this file.
+// A single server makes all writers wait in the same way while its disk has stalled, and its queue is full. The loop runs this file.
 
 import (
 	"slices"
@@ -39,10 +39,21 @@ type backpressure struct {
 	specs   *special
 	config  *config.Table
 
-	store   linkedStore // nil: writes never wait
+	store   linkedStore // nil: there are no followers
+	jammed  bool        // see Server.queueIsJammed
 	waiting []*conn     // in the order of their arrival
 	turn    uint64      // the first of them is admitted when this one is durable, so that small writes cannot starve large ones
 	seen    [2]int64    // the durable turn and the excess at the last release
+}
+
+func (b *backpressure) excess() int64 {
+	switch {
+	case b.jammed:
+		return maxExcess + 1
+	case b.store != nil:
+		return b.store.Excess()
+	}
+	return 0
 }
 
 // delaysWrite postpones a command that must wait for the followers, and reports whether it has.
@@ -50,7 +61,7 @@ func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
 	if c.wait.skips(forBacklog) {
 		return false
 	}
-	excess := b.store.Excess()
+	excess := b.excess()
 	if excess == 0 || c.flags&hungUp != 0 || x.Mode != command.FromClient && x.Spec != b.specs.exec || !b.specs.mayWriteNow(c, x) {
 		return false
 	}
@@ -75,7 +86,11 @@ func (b *backpressure) delay(c *conn, args [][]byte, reason waitReason) {
 	}
 	c.postpone(reason, args)
 	b.waiting = append(b.waiting, c)
-	b.delays.park(c, delay.Raft)
+	if b.jammed {
+		b.delays.park(c, delay.Store)
+	} else {
+		b.delays.park(c, delay.Raft)
+	}
 }
 
 // release resumes the clients whose wait is over.
@@ -83,10 +98,7 @@ func (b *backpressure) release() {
 	if len(b.waiting) == 0 {
 		return
 	}
-	excess := int64(0)
-	if b.store != nil {
-		excess = b.store.Excess()
-	}
+	excess := b.excess()
 	now := [2]int64{int64(b.gate.durable), excess}
 	if now == b.seen && excess > 0 {
 		return

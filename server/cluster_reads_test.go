@@ -18,9 +18,11 @@ func TestReadsNeedLease(t *testing.T) {
 	c.change(func() { c.nodes[0].noLease = true })
 	c.waits(a, "GET k")
 	c.waits(a, "GET k")
-	c.waits(b, "PING")
+	b.expect("PING", "PONG") // it shows no data, and must answer while commits stall
+	c.waits(b, "EXISTS k")
+	b.send("PING")
 	c.release()
-	if got := a.read() + a.read() + b.read(); got != `"v""v"PONG` {
+	if got := a.read() + a.read() + b.read() + b.read(); got != `"v""v"1PONG` {
 		t.Fatal(got)
 	}
 	c.change(func() { c.nodes[0].noLease = false })

@@ -134,6 +134,8 @@ func (m *member) condition(n *cluster.Node) string {
 		return "loads its data"
 	case n.DiskFull:
 		return "follows, but its disk is full"
+	case n.Stalled:
+		return "follows, but its disk has stalled"
 	case n.Learner && n.NoVote && !n.Applying:
 		return "follows without a vote"
 	case n.Learner && n.NoVote:

@@ -119,6 +119,8 @@ func (l *leadership) advance() {
 	case h == nil:
 	case !l.member.leads && l.member.leader() != nil:
 		l.end(nil)
+	case l.member.stalled() && (l.clock.Uptime >= h.until || l.ending.leaving && l.env.Nanotime() >= l.ending.deadline):
+		l.end(errors.New("no other node became the leader in time, because commits have stalled: see evald cluster status"))
 	case l.clock.Uptime >= h.until:
 		l.end(errors.New("no other node became the leader in time"))
 	case !h.transferred && !l.ks.TurnTouched() && !l.peers.group.awaitsArrivals() && l.drain(h):

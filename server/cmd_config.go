@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/feature/live"
@@ -89,7 +90,12 @@ func (cc *configCommands) get(x *command.Ctx) error {
 	x.Reply.Map(len(found))
 	for _, name := range sortedNames(found) {
 		x.Reply.BulkString(name)
-		value := cmp.Or(cc.indexes.Override(found[name].Name), found[name].Value.String())
+		cc.ks.DependOn(cc.ks.RowTurn(paramRows, []byte(found[name].Name)))
+		override := cc.indexes.Override(found[name].Name)
+		if override != "" {
+			cc.ks.DependOn(cc.ks.KindTurn(namedrow.Search))
+		}
+		value := cmp.Or(override, found[name].Value.String())
 		if found[name].Secret && value != "" {
 			value = redact.Text
 		}

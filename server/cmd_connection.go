@@ -125,6 +125,7 @@ const errWrongPass command.Error = "WRONGPASS invalid username-password pair or 
 
 // authenticate makes name the client's user if the password is one of the user's.
 func (ac *accounts) authenticate(c *conn, name string, password []byte, mode command.Mode) error {
+	ac.KS.DependOn(ac.UserTurn(name))
 	u := ac.Users[name]
 	if u == nil || !u.Accepts(password) {
 		ac.logRefusal(c, mode, acl.Auth, "AUTH", name)

@@ -30,6 +30,7 @@ var infoSections = []struct {
 	{"stats", false, (*Server).infoStats, "Stats"},
 	{"replication", false, func(s *Server, b *strings.Builder) {
 		s.repl.Info(b, s.runID)
+		s.stall.info(b)
 		if why := s.unready(); why != "" {
 			info.Fields(b, "unready_because", why)
 		}
@@ -51,7 +52,7 @@ var infoSections = []struct {
 }
 
 func (s *Server) info(x *command.Ctx) error {
-	s.ks.SawAll()
+	s.ks.ReadNow() // statistics wait for no commit, but they change by themselves
 	want := map[string]bool{}
 	for _, a := range x.Args[1:] {
 		want[strings.ToLower(string(a))] = true

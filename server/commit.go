@@ -40,6 +40,7 @@ type commits struct {
 	queue      QueueStore      // nil: the store does not tell what waits
 	timed      timedStore      // nil: its syncs count as quick
 	background backgroundStore // nil: Commit does little on the loop
+	bounded    boundedStore    // nil: Batch is not expected to block
 	loop       handoff.Job
 	gathering  gathering
 }
@@ -50,6 +51,11 @@ type timedStore interface{ SyncTime() time.Duration }
 // A backgroundStore has a Commit that leaves all of its work to another goroutine.
 type backgroundStore interface{ CommitInBackground(seq uint64) }
 
+// A boundedStore can wait for a limited time until Batch would not block.
+type boundedStore interface {
+	AwaitRoom(limit time.Duration) bool
+}
+
 // initCommits prepares for commits to s.store.
 func (s *Server) initCommits() {
 	s.gate.enabled, s.saving.store = true, s.store
@@ -57,6 +63,7 @@ func (s *Server) initCommits() {
 	s.commits.queue, _ = s.store.(QueueStore)
 	s.commits.timed, _ = s.store.(timedStore)
 	s.commits.background, _ = s.store.(backgroundStore)
+	s.commits.bounded, _ = s.store.(boundedStore)
 	s.disk.measured, _ = s.store.(measuredStore)
 	s.delays.watchStore()
 	s.commits.loop.Init(func() {
@@ -84,7 +91,7 @@ func (s *Server) commitTurn() bool {
 	if s.gate.enabled {
 		s.delays.submit(seq, confirm)
 	}
-	if s.gathers() || s.freezer.holdsTurn() && s.preempt.depth == 0 && !s.ending.stopped {
+	if s.gathers() || s.freezer.holdsTurn() && s.preempt.depth == 0 && !s.ending.stopped || s.queueIsJammed() {
 		return true
 	}
 	if !s.encodeTurn() {
@@ -174,9 +181,25 @@ func (s *Server) commitIfLarge() bool {
 	if s.ks.TurnBytes() <= turnLimit || s.env.Loading || s.freezer.active() {
 		return false
 	}
-	s.commit()
-	s.disk.applyWriteRefusal()
+	if !s.queueIsJammed() {
+		s.commit()
+		s.disk.applyWriteRefusal()
+	}
 	return true
+}
+
+// jamTime is how long the loop waits for room in the store's queue. A disk that is merely slow makes room sooner, and blocking is the
+// cheapest backpressure. One that has stalled must not stop reads and diagnosis.
+const jamTime = 250 * time.Millisecond
+
+// queueIsJammed reports whether the turn must stay open, because the store has no room for it. Writers wait meanwhile (cluster_flow.go).
+func (s *Server) queueIsJammed() bool {
+	limit := jamTime
+	if s.flow.jammed {
+		limit = 0
+	}
+	s.flow.jammed = s.commits.bounded != nil && s.ks.TurnTouched() && !s.ending.stopped && !s.commits.bounded.AwaitRoom(limit)
+	return s.flow.jammed
 }
 
 // storeBacklog returns how many bytes of rows wait in the store's memory.

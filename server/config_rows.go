@@ -168,6 +168,7 @@ func (sp *storedParams) store(p *config.Parameter) {
 		sp.ks.TouchRow(append([]byte{paramRows}, p.Name...), nil)
 		sp.member.changesSettings()
 	}
+	sp.ks.DependOn(sp.ks.RowTurn(paramRows, []byte(p.Name))) // an earlier command may have removed the row
 }
 
 // leaveSettings saves the parameters changed by CONFIG SET. The next server in this process takes them over.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"
@@ -82,8 +83,8 @@ const protectedModeText = "DENIED Redis is running in protected mode because pro
 func (s *Server) admit(c *conn) bool {
 	refuse := ""
 	switch {
-	case s.isFull() && !s.tls.endOldestHandshake(handshakeHurry):
-		refuse = "ERR max number of clients reached"
+	case !c.shared && s.isFull() && !s.tls.endOldestHandshake(handshakeHurry):
+		refuse = rest.TextMaxClients
 	case !c.TLS && s.acl.isProtectedFrom(c): // with TLS it hears of it after the handshake
 		refuse = protectedModeText
 	}

@@ -285,7 +285,23 @@ func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte,
 	}
 }
 
-func (n *restNode) DialSelf() net.Conn { return n.peers.dialSelf() }
+func (n *restNode) DialSelf() net.Conn {
+	s, refused := (*Server)(n), make(chan bool, 1)
+	s.inbox.post(func() {
+		if s.isFull() {
+			s.stats.RejectedConnections++
+		}
+		refused <- s.isFull()
+	})
+	select {
+	case full := <-refused:
+		if full {
+			return nil
+		}
+	case <-s.rest.closed:
+	}
+	return n.peers.dialSelf()
+}
 
 // Dial follows a redirect of the loop, which has therefore opened the store.
 func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error) {

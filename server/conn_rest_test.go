@@ -422,3 +422,11 @@ func TestRESTPortIsFreedAndRefusedIfTaken(t *testing.T) {
 	}
 	l.Close()
 }
+
+func TestRESTSubscriptionAtMaxClients(t *testing.T) {
+	c, w, _ := startREST(t, nil)
+	w.expect("CONFIG SET maxclients 1", "OK")
+	c.starts("/subscribe/news", "", `503 {"error":"ERR max number of clients reached"}`)
+	w.expect("CONFIG SET maxclients 2", "OK")
+	c.events("/subscribe/news")
+}

@@ -36,7 +36,7 @@ func (s *Server) serveStream(nc net.Conn, admit func(*conn) bool) {
 		if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 			c.remote = a.IP
 		}
-		c.login, _ = nc.(loginConn)
+		c.login, c.shared = nc.(loginConn) // the console takes no file descriptor, and must be able to kill clients at maxclients
 		if admit(c) {
 			stream.Start()
 		}

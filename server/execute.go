@@ -146,11 +146,11 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
 		c.postpone(s.paused.reason(), args)
 	case s.indexWaits.concerns(c) && s.busy.depth == 0 && s.indexWaits.delaysWrite(c, x):
-	case s.flow.store != nil && s.flow.delaysWrite(c, x):
+	case (s.flow.store != nil || s.flow.jammed) && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
 		c.Tx.Queue(x.Spec, cloneArgs(args))
 		c.out.Writer().Status("QUEUED")
-		s.gate.hold(c, from, s.ks.SawNamed())
+		s.gate.hold(c, from, s.settingsTurn(c, x.Spec))
 	case c.peer.merging.proto != 0:
 		s.runPart(c, x, from)
 	case s.shards.Enabled() && len(x.Spec.Keys) == 0:
@@ -246,6 +246,9 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 	s.ks.NoTouch = c.NoTouch
 	s.running.replyAt, s.running.asOther = c.out.Mark(), false
 	s.ks.Begin(true)
+	if s.ks.SettingsTurn() != 0 {
+		s.ks.DependOnlyOn(s.settingsTurn(c, x.Spec))
+	}
 	if s.ks.Watched {
 		s.ks.TrackReads() // its triggers may take long enough to be preempted
 	}
@@ -257,6 +260,9 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 	s.disk.admit(c, spec, db)
 	s.prepareRows(spec)
 	s.endUnit(c, from)
+	if s.member.store != nil {
+		c.skipConfirmation(spec, from)
+	}
 }
 
 // call runs the handler. command.Check has refused arguments that exceed max-unit-bytes, but commands such
@@ -308,7 +314,10 @@ func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 	// A reply that is held while a script is busy would wait for the end of the script. This error says how
 	// to stop it, so it goes out at once.
 	if s.busy.depth == 0 {
-		s.gate.hold(c, from, s.ks.SawNamed())
+		s.gate.hold(c, from, s.settingsTurn(c, spec))
+		if spec != nil {
+			c.skipConfirmation(spec, from)
+		}
 	}
 }
 

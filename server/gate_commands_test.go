@@ -181,7 +181,7 @@ func (p gateProbe) checkDataCommand(c *conn, words []string) *command.Spec {
 // has changed must wait for it.
 func TestGateHoldsEveryChangedRead(t *testing.T) {
 	// These reads need particular arguments, or lack the flag. Each of them must be changed by some write.
-	particular := []string{"DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY", "INFO keyspace", "DEBUG DIGEST", "DEBUG DIGEST-VALUE k",
+	particular := []string{"DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY", "DEBUG DIGEST", "DEBUG DIGEST-VALUE k",
 		`EVAL "return redis.call('EXISTS', 'k')" 0`,
 		"FT.SEARCH i *", "FT.AGGREGATE i * LOAD 1 f", "FT.TAGVALS i f",
 		"TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "TS.MRANGE - + FILTER a=b"}
@@ -255,7 +255,7 @@ func TestGateHoldsIndirectOutput(t *testing.T) {
 				}})
 		}
 		for _, c := range []struct{ before, write, after string }{
-			{"MULTI", "ACL SETUSER ann", "GET k"}, // QUEUED reveals a permission
+			{"MULTI", "ACL SETUSER default +get", "GET k"}, // QUEUED reveals a permission
 			{"PING", "ACL SETUSER bob", "ACL USERS"},
 			{"ACL SETUSER eve on nopass +ping; AUTH eve any", "ACL SETUSER eve -ping", "PING"},
 			{"WATCH k; MULTI", "SET k 0", "EXEC"},

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -29,13 +30,19 @@ func settled(t *testing.T, s *Server, line string) string {
 }
 
 // TestUnsavedSettingsAreNotTold sends every command to two servers that differ only in users, scripts and libraries whose commit is under
-// way in the one. It must not reply otherwise than the other, which never had them.
+// way in the one. It must not reply otherwise than the other, which never had them. A diagnostic reply differs anyway, and must not name them.
 func TestUnsavedSettingsAreNotTold(t *testing.T) {
+	t.Run("own user", func(t *testing.T) { testUnsavedSettings(t, "default") })
+	t.Run("another user", func(t *testing.T) { testUnsavedSettings(t, "bob") })
+}
+
+func testUnsavedSettings(t *testing.T, restricted string) {
 	const sha = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" // of "return 1"
 	words := []string{"bob", sha, "lib", "f", "lib.tell", "default"}
 	// Commands that stop or watch the connection or the server, and what takes long.
 	without := strings.Fields("shutdown client|pause client|reply client|kill debug|sleep monitor blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop " +
 		"xread xreadgroup wait waitaof migrate quit backup save bgsave bgrewriteaof config|rewrite debug")
+	statistics := strings.Fields("acl|log slowlog|get commandlog|get script|stats command command|docs command|info command|list")
 
 	m := newMemoryStore()
 	m.auto = true
@@ -44,7 +51,7 @@ func TestUnsavedSettingsAreNotTold(t *testing.T) {
 	m.auto = false
 	m.mu.Unlock()
 	a := newWire(t, with.Dial())
-	for _, line := range []string{"ACL SETUSER bob on >pw ~* +@all", "ACL SETUSER default -@dangerous", "SCRIPT LOAD 'return 1'",
+	for _, line := range []string{"ACL SETUSER bob on >pw ~* +@all", "ACL SETUSER " + restricted + " -@dangerous", "SCRIPT LOAD 'return 1'",
 		"FUNCTION LOAD \"#!lua name=lib\nredis.register_function('f', function() return 1 end)\nredis.register_command{name='lib.tell', arity=-1, callback=function() return 1 end}\""} {
 		a.send(line)
 	}
@@ -74,7 +81,14 @@ func TestUnsavedSettingsAreNotTold(t *testing.T) {
 			continue
 		}
 		told++
-		if want := settled(t, never, line); got != want {
+		want := settled(t, never, line)
+		if spec, _ := never.table.Resolve(bytes.Fields([]byte(line))); spec != nil && spec.IsDiagnostic() {
+			names := func(word string) bool { return strings.Count(got, word) > strings.Count(want, word) }
+			if slices.Contains(statistics, spec.FullName()) || !slices.ContainsFunc([]string{"bob", sha, "lib.tell"}, names) {
+				continue
+			}
+		}
+		if got != want {
 			t.Errorf("%s tells before the commit: %.200s\nwithout the change: %.200s", line, got, want)
 		}
 	}

@@ -103,8 +103,13 @@ func (g *indexedGroup) wantIndexes(i int) {
 	g.settled(i)
 	s := g.running(i)
 	s.Do(func() {
-		if s.memory.measure(); s.stats.PeakMemory > g.limit+g.limit/16 {
-			g.t.Errorf("node %d has reached %.2f times maxmemory", i, float64(s.stats.PeakMemory)/float64(g.limit))
+		s.memory.measure()
+		most := s.stats.PeakMemory
+		if !s.member.leads && s.config.MaxMemoryPolicy == "allkeys-random" {
+			most = s.memory.used() // its peak depends on how soon its indexes get the CPU time to drop evicted keys
+		}
+		if most > g.limit+g.limit/16 {
+			g.t.Errorf("node %d has reached %.2f times maxmemory", i, float64(most)/float64(g.limit))
 		}
 		if n := s.indexes.Stopped(); n > 0 {
 			g.t.Errorf("node %d has stopped %d indexes", i, n)

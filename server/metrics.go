@@ -71,7 +71,7 @@ func (s *Server) unready() (why string) {
 		why = "the cluster has no leader"
 	case s.shards.Forming():
 		why = "some slots belong to a shard that has not started yet"
-	case s.disk.err != nil:
+	case s.disk.err != nil && !m.leads && !m.view.LeaderRefuses: // else a balancer might reach no node, to read or to free space
 		why = "writes are refused: " + strings.TrimPrefix(s.disk.err.Error(), "MISCONF ")
 	case m.store != nil && (m.rest && m.view.Elected || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
 		why = "this node is still catching up with the cluster"

@@ -84,6 +84,7 @@ func (s *Server) declareChores() []func() {
 		s.delays.recordCommits,
 		func() { expireCallIDs(s) },
 		s.member.watchLimit,
+		s.stall.watch,
 		func() { s.offsetLog.watch(&s.clock, s.opts.Log) },
 		s.saving.schedule,
 		s.listeners.Resume,

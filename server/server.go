@@ -94,6 +94,7 @@ type Server struct {
 	commits    commits                // how turns become durable
 	gate       gate                   // replies that wait for a commit
 	disk       diskRoom
+	stall      stallWatch
 
 	triggers  trigger.Dispatcher
 	callbacks callbackHost
@@ -517,7 +518,11 @@ func (s *Server) closeAll() error {
 		}
 	}
 	if s.store != nil {
-		if s.store.Sync() == nil {
+		sync := s.store.Sync
+		if store, ok := s.store.(interface{ SyncUnlessStalled() error }); ok {
+			sync = store.SyncUnlessStalled
+		}
+		if sync() == nil {
 			s.acknowledge()
 			s.sendReplies()
 		}

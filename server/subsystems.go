@@ -74,6 +74,7 @@ func (s *Server) wire() {
 	// The disk.
 	s.disk = diskRoom{config: cfg, ks: ks, env: &s.env, paused: &s.paused, pushes: &s.pushes, repl: &s.repl, running: &s.running,
 		specs: &s.specs, store: &s.store, reject: s.reject}
+	s.stall = stallWatch{clock: clk, log: log, commits: &s.commits, disk: &s.disk, gate: &s.gate, member: &s.member}
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)

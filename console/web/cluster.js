@@ -42,6 +42,7 @@ export function open(main) {
     }
     box.replaceChildren(h('p', info.leader === 'nobody' ? 'note bad' : 'note', info.leader === 'nobody' ? `No leader: ${info.leader_because}`
       : `${info.leader} has been the leader since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
+    info.commit_waits_for ? note(`Stalled commits wait for ${info.commit_waits_for}.`, true) : '',
     h('section', {}, h('div', 'scroll', h('table', {}, thead(['Node', 'State', 'Entries behind', 'Last contact', ''], i => i > 1),
       h('tbody', {}, rows)))));
   }

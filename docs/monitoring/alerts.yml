@@ -19,6 +19,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses writes: its disk is full"
           description: "Delete keys or old backups. Deletions work on a full disk, and writes resume by themselves."
+      - alert: EvaldCommitsStalled
+        # Every node of a group reports the same stall.
+        expr: max by (job, shard, peer, cause) (evald_commit_waits_for{peer!="this server"}) or evald_commit_waits_for{peer="this server"}
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes to {{ $labels.job }}{{ with $labels.shard }} (shard {{ . }}){{ end }} get no reply: commits wait for {{ or $labels.instance $labels.peer }} ({{ $labels.cause }})"
+          description: "Reads of other keys still work. Repair the node that is named: see the page Troubleshooting."
       - alert: EvaldDiskFillsUp
         expr: evald_store_disk_free_bytes > 0 and predict_linear(evald_store_disk_free_bytes[6h], 24 * 3600) < 0
         for: 30m

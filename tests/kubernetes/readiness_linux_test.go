@@ -116,15 +116,12 @@ func TestFullDisks(t *testing.T) {
 		t.Errorf("clients reach %v, which includes the follower with the full disk", addresses)
 	}
 
-	// The client Service is now empty. The manual's way to delete keys still works.
+	// No node takes writes now, so all are ready for reads and deletions.
 	for _, i := range others {
 		free = append(free, proctest.LeaveFree(t, c.volume(i), 4<<20))
 	}
-	c.awaitReady()
-	if addresses := c.endpoints("evald"); len(addresses) != 3 {
-		t.Errorf("the headless Service has %v, want all pods", addresses)
-	}
-	c.cli(0, "(integer)", "--no-raw", "-h", "evald."+namespace+".svc", "UNLINK", "a")
+	c.awaitReady(0, 1, 2)
+	c.cli(0, "(integer)", "--no-raw", "-h", c.clientEndpoints()[0], "UNLINK", "a")
 	c.cli(0, "(nil)", "--no-raw", "GET", "a")
 	for _, f := range free {
 		f()

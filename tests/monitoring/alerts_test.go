@@ -132,6 +132,11 @@ func clusterAlerts(t *testing.T) {
 		time.AfterFunc(testwait.Workload(200*time.Millisecond), func() { last.Signal(syscall.SIGCONT) })
 		write()
 	})
+	p.fires(t, "EvaldCommitsStalled", func() {
+		c.Want(t, leader, "OK", "CONFIG", "SET", "cluster-election-timeout", "10000") // so the leader outlasts the alert's delay
+		last.Signal(syscall.SIGSTOP)
+		proctest.Dial(t, c.Addrs[leader]).Send("SET stalled v")
+	}, nil)
 	p.fires(t, "EvaldNoLeader", last.Kill, nil)
 }
 

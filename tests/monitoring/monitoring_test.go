@@ -18,7 +18,8 @@ const docs = "../../docs/"
 
 // onlySome are metrics that only a node of a cluster with followers shows, or the supervisor of shards (tests/shards).
 var onlySome = []string{"evald_replica_lag_seconds", "evald_replica_up", "evald_stale_seconds", "evald_shard_up",
-	"evald_peer_unreachable", "evald_election_timeout_seconds", "evald_peer_connection_stalls_total", "evald_clients_proxied"}
+	"evald_peer_unreachable", "evald_election_timeout_seconds", "evald_peer_connection_stalls_total", "evald_clients_proxied",
+	"evald_commit_waits_for"}
 
 // TestMonitoring runs one server for all of its parts.
 func TestMonitoring(t *testing.T) {

@@ -132,7 +132,7 @@ func (d *Dispatcher) list(c *command.Ctx) error {
 	if len(c.Args) > 3 {
 		return command.ErrSyntax
 	}
-	d.ks.SawAll()
+	d.ks.ReadNow()
 	all := d.Statuses()
 	if len(c.Args) == 3 {
 		if err := d.known(c); err != nil {

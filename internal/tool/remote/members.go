@@ -68,9 +68,21 @@ func (m member) seesLoading(addr string) bool {
 	return false
 }
 
+// Stall returns an error if INFO replication says that commits have stalled.
+func Stall(info reply.Info) error {
+	if info["commit_waits_for"] == "" {
+		return nil
+	}
+	which, age := "commits", time.Duration(info.Int("oldest_uncommitted_ms"))*time.Millisecond
+	if info["shard"] != "" {
+		which = "the commits of shard " + info["shard"]
+	}
+	return fmt.Errorf("%s have stalled for %v: they wait for %s", which, age, info["commit_waits_for"])
+}
+
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
-// error if that one knows no leader, or if any is loading, belongs to another cluster, is wanted by another one, or leads a shard and
-// cannot reach another shard or follow shard 0's time.
+// error if that one knows no leader, if writes stall or are refused, or if any is loading, belongs to another cluster, is wanted by another
+// one, or leads a shard and cannot reach another shard or follow shard 0's time.
 func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []string, err error) {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	own := dial.askMember(ctx, addr)
@@ -90,12 +102,19 @@ func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []s
 		err = fmt.Errorf("%s knows no leader", addr)
 	}
 	var partitioned error
+	stalled := map[string]bool{} // by shard
 	for i, m := range members {
+		if stall := Stall(m.info); stall != nil && !stalled[m.info["shard"]] {
+			stalled[m.info["shard"]], err = true, errors.Join(err, stall)
+		}
 		switch {
 		case differ(m.cluster, own.cluster) || differ(m.incarnation, own.incarnation):
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster than %s", addrs[i], addr))
 		case m.stranger != "":
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster, which also claims %s", m.stranger, addrs[i]))
+		}
+		if m.info["role"] == "master" && m.info["aof_last_write_status"] == "err" {
+			err = errors.Join(err, fmt.Errorf("%s refuses writes: its disk is full, or those of too many followers are", addrs[i]))
 		}
 		if m.info["loading"] == "1" || slices.ContainsFunc(members, func(other member) bool { return other.seesLoading(addrs[i]) }) {
 			err = errors.Join(err, fmt.Errorf("%s is loading its data", addrs[i]))

@@ -138,6 +138,8 @@ func isReady(conn *respclient.Client, n *cluster.Node) error {
 		return err
 	case info["unready_because"] != "":
 		return errors.New(info["unready_because"])
+	case Stall(info) != nil:
+		return Stall(info)
 	case info["loading"] == "1": // releases up to 0.4.0 have only these fields
 		return errors.New("loading the data")
 	case info["store_refusing_writes"] == "1":

@@ -123,7 +123,7 @@ func (c *Cluster) findLeader(ctx context.Context, sh *shard.Shard) (s State, vie
 	var first error
 	for _, n := range nodes {
 		err := c.ask(ctx, Addr(&n), func(conn *respclient.Client) (err error) {
-			if s, view, err = readState(conn); err == nil {
+			if s, view, err = readState(conn); err == nil && Stall(s.Info) == nil { // the list would wait for a commit
 				s.Moves, err = readMoves(conn)
 			}
 			return err

@@ -73,7 +73,7 @@ func (ac *Registry) Spec() command.Spec {
 				Summary:    "Lists all ACL users.",
 				Complexity: "O(N). Where N is the number of configured users."},
 			{Name: "whoami", Arity: 2, Since: "6.0.0", Do: aclWhoAmI,
-				Flags:      open,
+				Flags:      open | command.Diagnostic,
 				Summary:    "Returns the authenticated username of the current connection.",
 				Complexity: "O(1)"},
 			help.Spec("acl", "6.0.0", strings.Split(aclHelp, "\n")...),
@@ -140,6 +140,7 @@ func aclWhoAmI(x *command.Ctx) error {
 }
 
 func (ac *Registry) aclUsers(x *command.Ctx) error {
+	ac.KS.DependOn(ac.KS.KindTurn(Rows))
 	names := ac.Users.Names()
 	x.Reply.Array(len(names))
 	for _, name := range names {
@@ -149,6 +150,7 @@ func (ac *Registry) aclUsers(x *command.Ctx) error {
 }
 
 func (ac *Registry) aclList(x *command.Ctx) error {
+	ac.KS.DependOn(max(ac.KS.KindTurn(Rows), ac.UserTurn(ac.DefaultUser.Name)))
 	lines := ac.Users.Lines()
 	x.Reply.Array(len(lines))
 	for _, line := range lines {
@@ -221,6 +223,7 @@ func (ac *Registry) aclDelUser(x *command.Ctx) error {
 }
 
 func (ac *Registry) aclGetUser(x *command.Ctx) error {
+	ac.KS.DependOn(ac.UserTurn(string(x.Args[2])))
 	u := ac.Users[string(x.Args[2])]
 	r := x.Reply
 	if u == nil {
@@ -259,6 +262,7 @@ func writeSelector(r command.Reply, sel *acl.Selector) {
 }
 
 func (ac *Registry) aclDryRun(x *command.Ctx) error {
+	ac.KS.DependOn(ac.KS.SettingsTurn())
 	u := ac.Users[string(x.Args[2])]
 	if u == nil {
 		return command.Error("ERR User '" + string(x.Args[2]) + "' not found")

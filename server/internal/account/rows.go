@@ -102,6 +102,15 @@ func (ac *Registry) TouchUser(name string) {
 	}
 }
 
+// UserTurn returns the newest turn that has changed a user, or 0 if that turn is durable.
+func (ac *Registry) UserTurn(name string) uint64 {
+	turn := ac.KS.RowTurn(Rows, []byte(name))
+	if name == ac.DefaultUser.Name {
+		turn = max(turn, ac.KS.RowTurn(namedrow.Parameter, []byte("requirepass")))
+	}
+	return turn
+}
+
 // RowNames implements namedrow.Lister.
 func (ac *Registry) RowNames() (names []string) {
 	for name := range ac.Users {

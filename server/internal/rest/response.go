@@ -15,6 +15,9 @@ import (
 // chunkSize is a multiple of 3, so that chunks of base64 need no padding.
 const chunkSize = 48 << 10
 
+// TextMaxClients is Redis's error for a connection beyond maxclients.
+const TextMaxClients = "ERR max number of clients reached"
+
 // Unavailable reports whether an error has the status 503, provided that it is the server's own.
 func Unavailable(text string) bool {
 	switch code, _, _ := strings.Cut(text, " "); code {
@@ -29,7 +32,7 @@ func replyFailure(text string) *failure {
 	switch {
 	case strings.HasPrefix(text, "WRONGPASS "):
 		return &failure{http.StatusUnauthorized, text}
-	case Unavailable(text):
+	case Unavailable(text), text == TextMaxClients:
 		return &failure{http.StatusServiceUnavailable, text}
 	}
 	return &failure{http.StatusBadRequest, text}

@@ -69,7 +69,7 @@ type Node interface {
 	Run(ctx context.Context, c Client, commands []byte, out *Buffer) (user string, valid bool)
 	// Dial connects to the leader of a shard. It returns nil if that is this node, or if this node should wait for one.
 	Dial(ctx context.Context, shard int) (net.Conn, error)
-	// DialSelf connects to this node. Unlike Run, a connection pushes back on a slow reader.
+	// DialSelf connects to this node. Unlike Run, a connection pushes back on a slow reader. It returns nil at maxclients.
 	DialSelf() net.Conn
 }
 

@@ -89,6 +89,9 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 	if nc == nil {
 		nc = s.g.Node.DialSelf()
 	}
+	if nc == nil {
+		return []byte("-" + TextMaxClients + "\r\n"), false
+	}
 	if s.moved != nil {
 		command = nil
 	}

@@ -304,7 +304,7 @@ func (p *process) carry(to int) {
 		mu.Unlock()
 		sleep(time.Until(next.at))
 		if other := p.reaches(to); other != nil {
-			other.Step(next.message, false)
+			other.Step(next.message, p.world.diskStalls[to].Load() > 0) // in package peer, a write does not hold up heartbeats
 		} else if own != nil && next.message.GetType() == raftpb.MsgApp {
 			own.Lost(member(to).ID)
 		}
