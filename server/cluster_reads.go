@@ -26,12 +26,12 @@ const (
 // turn must be committed for them. It runs after all commands of the turn.
 func (rt *router) confirmReads() bool {
 	m := rt.member
-	if m.store == nil || !m.leads || rt.config.ClusterReads == "lease" && m.store.MayRead() {
+	if m.store == nil || !m.leads {
 		return false
 	}
-	held := false
+	leased, held := rt.config.ClusterReads == "lease" && m.store.MayRead(), false
 	for _, c := range rt.clients.dirty {
-		if from := c.out.Unconfirmed(); c.out.Grew(from) && c.kind != sentinelClient { // any follower would answer that one
+		if from := c.out.Unconfirmed(); !leased && c.out.Grew(from) && c.kind != sentinelClient { // a follower would answer that one too
 			rt.gate.hold(c, from, rt.ks.Turn())
 			held = true
 		}

@@ -121,3 +121,18 @@ func TestParkedRead(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// The hold of a write must not hide that the read before it, in the same turn, needs a confirmation.
+func TestReadBeforeAWriteIsConfirmed(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	w, other := c.dial(0), c.dial(0)
+	w.until("OK", "SET k v")
+	c.hold()
+	c.change(func() { c.nodes[0].noLease = true })
+	c.proposes(w, func() { w.sendRaw("GET k\r\nSET other v\r\n") })
+	w.silent(other)
+	c.release()
+	if got := w.read() + w.read(); got != `"v"OK` {
+		t.Errorf(`replies = %s, want "v"OK`, got)
+	}
+}

@@ -156,7 +156,7 @@ func (m *model) check() {
 		} else {
 			awaited = p.turn
 		}
-		if !p.confirmed && !m.Held() && m.Since(m.Unconfirmed()) < m.Since(p.mark) {
+		if !p.confirmed && m.Since(m.Unconfirmed()) < m.Since(p.mark) {
 			m.t.Fatalf("the output at %v passes for confirmed", p.mark)
 		}
 	}

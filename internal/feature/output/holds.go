@@ -99,13 +99,7 @@ func (b *Buffer) Mute(m Mark) {
 func (b *Buffer) Muted() uint64 { return b.muted }
 
 // Unconfirmed returns where the output begins that a Raft leader without a lease must hold for a commit.
-func (b *Buffer) Unconfirmed() Mark {
-	at := max(b.sent, b.confirmed)
-	if n := len(b.holds); n > 0 {
-		at = max(at, b.holds[n-1].from)
-	}
-	return Mark{at}
-}
+func (b *Buffer) Unconfirmed() Mark { return Mark{max(b.sent, b.confirmed)} }
 
 // Confirm records that all output is confirmed, or held until it is.
 func (b *Buffer) Confirm() { b.confirmed = b.end() }
