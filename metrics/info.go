@@ -203,7 +203,7 @@ func fields() []field {
 		{info: "keyspace_reloads", name: "keyspace_reloads_total", help: "Times that this node had to load its data again."},
 		{info: "link_down", name: "link_down", help: "1 while this server has a primary but does not receive its stream."},
 		{info: "link_stopped", name: "link_stopped", help: "1 if an error has stopped replication from the primary."},
-		{info: "link_offset", name: "link_offset_bytes", help: "Applied offset in the primary's stream."},
+		{info: "link_offset", name: "link_offset_bytes", help: "Committed offset in the primary's stream."},
 		{info: "link_last_io_seconds_ago", name: "link_silence_seconds", help: "Time since the primary last sent data; -1 if never."},
 		{info: "link_full_syncs", name: "link_syncs_total", label: "kind", value: "full", help: "Syncs from the primary."},
 		{info: "link_partial_syncs", name: "link_syncs_total", label: "kind", value: "partial", help: "Syncs from the primary."},

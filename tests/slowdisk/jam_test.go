@@ -16,11 +16,11 @@ import (
 	"github.com/evald/evald/server"
 )
 
-// Writers send far more than the store's queue holds while every sync stalls. The loop must still serve others, and lose nothing.
-func TestFullQueueDoesNotStopTheLoop(t *testing.T) {
+// startWithStallableSyncs starts a server whose every sync waits from stall until release.
+func startWithStallableSyncs(t *testing.T) (s *server.Server, stall, release func()) {
 	var stalls atomic.Bool
 	released := make(chan struct{})
-	release := sync.OnceFunc(func() { close(released) })
+	release = sync.OnceFunc(func() { close(released) })
 	disk := errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && stalls.Load() {
 			<-released
@@ -37,9 +37,15 @@ func TestFullQueueDoesNotStopTheLoop(t *testing.T) {
 	s.Start()
 	t.Cleanup(s.Close)
 	t.Cleanup(release)
+	return s, func() { stalls.Store(true) }, release
+}
+
+// Writers send far more than the store's queue holds while every sync stalls. The loop must still serve others, and lose nothing.
+func TestFullQueueDoesNotStopTheLoop(t *testing.T) {
+	s, stall, release := startWithStallableSyncs(t)
 	operator := proctest.Dial(t, s.Addr())
 	operator.Await("OK", "SET before 1")
-	stalls.Store(true)
+	stall()
 
 	var writers []*proctest.Conn
 	for i := range 20 {
@@ -58,4 +64,25 @@ func TestFullQueueDoesNotStopTheLoop(t *testing.T) {
 		w.WantNext("40000")
 	}
 	operator.AwaitMatch(`oldest_uncommitted_ms:0\r`, "INFO replication")
+}
+
+// Whoever cuts over to a replica compares its offset with the primary's, so that must not count what a crash would lose.
+func TestReplicaShowsItsCommittedOffset(t *testing.T) {
+	source, _, _ := startWithStallableSyncs(t)
+	s, stall, release := startWithStallableSyncs(t)
+	primary, replica := proctest.Dial(t, source.Addr()), proctest.Dial(t, s.Addr())
+	primary.Await("OK", "CONFIG SET repl-ping-replica-period 3600")
+	replica.Await("OK", "REPLICAOF "+strings.Replace(source.Addr(), ":", " ", 1))
+	replica.AwaitMatch("link_state:up", "INFO replication")
+	primary.Want("OK", "SET first 1")
+	replica.Await("1", "GET first")
+	committed := primary.Info("master_repl_offset")
+
+	stall()
+	primary.Want("OK", "SET second 1")
+	replica.AwaitMatch("keys=2,", "INFO keyspace")
+	replica.WantMatch(`(?s)slave_repl_offset:`+committed+`\r.*link_offset:`+committed+`\r`, "INFO replication")
+	replica.WantMatch(" "+committed+`\]$`, "ROLE")
+	release()
+	replica.AwaitMatch("link_offset:"+primary.Info("master_repl_offset")+`\r`, "INFO replication")
 }

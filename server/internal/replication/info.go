@@ -61,7 +61,7 @@ func (r *Replicator) Role(x *command.Ctx) error {
 		out.BulkString(host)
 		out.Int(int64(port))
 		out.BulkString(state)
-		out.Int(r.KS.Link().Offset)
+		out.Int(r.up.offset())
 	default:
 		out.Array(3)
 		out.BulkString("master")
@@ -121,7 +121,7 @@ func (r *Replicator) infoStandalone(b *strings.Builder, log *redisrepl.Backlog) 
 	id, offset := log.ID, log.End
 	if link, u := r.KS.Link(), &r.up; r.KS.Linked() {
 		host, port := u.primary()
-		if offset = link.Offset; link.ID != "" {
+		if offset = u.offset(); link.ID != "" {
 			id = link.ID
 		}
 		info.Fields(b, "role", "slave", "master_host", host, "master_port", port,
@@ -154,7 +154,7 @@ func (u *upstream) info(b *strings.Builder) {
 		reason = fmt.Sprintf("%.500s", strings.Join(strings.Fields(u.err.Error()), " "))
 	}
 	info.Fields(b, "link_state", u.state(), "link_down", info.Flag(u.KS.Linked() && u.Leads() && !u.streaming),
-		"link_stopped", info.Flag(u.stopped), "link_offset", link.Offset, "link_last_io_seconds_ago", u.silence(),
+		"link_stopped", info.Flag(u.stopped), "link_offset", u.offset(), "link_last_io_seconds_ago", u.silence(),
 		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs,
 		"link_carries_jobs", info.Flag(u.streaming && u.session.Records()))
 	if u.KS.Linked() || reason != "" {

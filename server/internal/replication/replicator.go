@@ -3,6 +3,7 @@ package replication
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/server/config"
 )
 
@@ -60,7 +61,7 @@ func (r *Replicator) LeadershipChanged() {
 	if r.failover != nil {
 		r.endFailover(why)
 	}
-	r.takeover, r.up.stopped, r.up.err = takeover{}, false, nil
+	r.takeover, r.up.stopped, r.up.err, r.up.stored = takeover{}, false, nil, redisrepl.Watermark{}
 	r.up.disconnect()
 	r.down.reset(why, true)
 	r.up.showRole()

@@ -25,6 +25,7 @@ type upstream struct {
 	session   *redisrepl.Session
 	streaming bool                // the session is past its sync
 	marks     redisrepl.Watermark // of the session's offsets
+	stored    redisrepl.Watermark // of the link's offsets, across sessions
 	retryAt   int64               // uptime
 	stopped   bool                // by err, until REPLICAOF, a restart or a new leader
 	err       error               // why the last session ended
@@ -178,6 +179,7 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 	if b.Step == redisrepl.End {
 		return b.Err
 	}
+	u.stored.Durable = u.offset()
 	ok := u.Unit(func() {
 		link := u.KS.Link()
 		if b.Step == redisrepl.BeginLoad {
@@ -203,6 +205,10 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 	}
 	link := u.KS.Link()
 	u.marks.Add(u.NewestTurn(), link.Offset)
+	if link.Stage == engine.LinkLoading { // the earlier offsets belong to another stream
+		u.stored = redisrepl.Watermark{}
+	}
+	u.stored.Add(u.NewestTurn(), link.Offset)
 	u.CommitIfLarge()
 	switch {
 	case err != nil:
@@ -218,6 +224,14 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		u.linkUp("partial", &u.partialSyncs)
 	}
 	return err
+}
+
+// offset is the committed position. INFO and ROLE wait for no commit, and a cutover relies on what they show.
+func (u *upstream) offset() int64 {
+	if u.stored.Advance(u.Durable()); u.stored.Pending() > 0 && u.KS.Linked() {
+		return u.stored.Durable
+	}
+	return u.KS.Link().Offset
 }
 
 // dropRecords deletes the jobs and call ids that no primary keeps current, within a unit. After a later promotion they
