@@ -182,13 +182,7 @@ func (c *cluster) lookup(name string) string {
 	return ""
 }
 
-// endpoints returns the addresses to which a Service leads.
-func (c *cluster) endpoints(name string) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.endpointsLocked(name)
-}
-
+// endpointsLocked returns the addresses to which a Service leads.
 func (c *cluster) endpointsLocked(name string) (addresses []string) {
 	for _, s := range c.services {
 		if s.Metadata.Name != name {
