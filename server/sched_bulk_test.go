@@ -150,11 +150,13 @@ func TestShortScriptStaysInTheFastLane(t *testing.T) {
 	slow.end()
 }
 
+// slowWork makes a script slow. A wait for os.clock would not: that clock also runs while the script is preempted.
+const slowWork = "for i = 1, 100000 do redis.call('PING') end "
+
 // One user's many slow scripts do not keep another user's waiting.
 func TestUsersShareTheTimeOfSlowScripts(t *testing.T) {
 	s := startServer(t, nil)
-	const slow = `EVAL "for i = 1, 3000 do redis.call('PING') end local t = os.clock() repeat until os.clock() > t + 0.005 ` +
-		`return redis.call('INCR', 'order')" 0`
+	const slow = `EVAL "` + slowWork + `return redis.call('INCR', 'order')" 0`
 	w := newWire(t, s.Dial())
 	w.do("ACL SETUSER other on nopass +@all ~*")
 	for range 5 { // now it is known to be slow
@@ -182,8 +184,7 @@ func TestUsersShareTheTimeOfSlowScripts(t *testing.T) {
 // A script without a history starts at once. If it turns out slow, it waits for the users who have had less time.
 func TestNewScriptsDoNotJumpTheQueue(t *testing.T) {
 	s := startServer(t, nil)
-	const slow = `EVAL "local t = os.clock() repeat for i = 1, 3000 do redis.call('PING') end until os.clock() > t + 0.02 ` +
-		`return redis.call('INCR', 'order') + 0 * %d" 0`
+	const slow = `EVAL "` + slowWork + `return redis.call('INCR', 'order') + 0 * %d" 0`
 	w, busy := newWire(t, s.Dial()), newWire(t, s.Dial())
 	w.do("ACL SETUSER busy on nopass +@all ~*")
 	busy.expect("AUTH busy x", "OK")
