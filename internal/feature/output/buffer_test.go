@@ -69,9 +69,6 @@ func (m *model) hold() {
 func (m *model) release() {
 	m.durable += m.rng.Uint64N(3)
 	m.Release(m.durable)
-	for i, p := range m.pieces {
-		m.pieces[i].confirmed = p.confirmed || p.turn <= m.durable
-	}
 }
 
 func (m *model) confirm() {

@@ -46,14 +46,14 @@ func (b *Buffer) Hold(m Mark, turn uint64) {
 	}
 }
 
-// Release ends the holds for the turns up to durable, and reports whether there were any. Their commit confirms the output too.
+// Release ends the holds for the turns up to durable, and reports whether there were any. It confirms nothing: a reply behind
+// a hold can be newer than that commit.
 func (b *Buffer) Release(durable uint64) bool {
 	n := 0
 	for n < len(b.holds) && b.holds[n].turn <= durable {
 		n++
 	}
 	b.holds = b.holds[:copy(b.holds, b.holds[n:])]
-	b.confirmed = max(b.confirmed, b.boundary())
 	return n > 0
 }
 
