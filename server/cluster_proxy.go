@@ -6,6 +6,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"strconv"
@@ -20,7 +21,10 @@ import (
 )
 
 // origin says, at the leader, where a proxied client is connected.
-type origin struct{ node, id uint64 }
+type origin struct {
+	node, id uint64
+	stamps   bool // its relay understands them
+}
 
 // peers is this node's side of the connections between the servers of a cluster: proxied clients, commands that one node passes to
 // another, and links for messages.
@@ -76,7 +80,7 @@ func (p *peers) startRelay(c *conn, args [][]byte) {
 		return
 	}
 	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Sendable()), Input: c.remainingInput(args)}
-	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(p.member.view.Self), decimal(c.id), []byte(c.laddr),
+	h.Greeting = appendCall(nil, []byte("PROXY"), fmt.Append(nil, takesStamps, p.member.view.Self), decimal(c.id), []byte(c.laddr),
 		decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
 	standIn := c.standIn()
 	standIn.proxied.relay = p.member.relays.Start(standIn, h)

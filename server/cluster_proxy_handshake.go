@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -34,6 +35,9 @@ import (
 // Since 0.7.0, CLIENT and REST may also follow the RESUMES of a subscriber that moves (cluster_subscribers.go).
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
+
+// takesStamps precedes the node of PROXY since 0.7.0. An older leader reads the same number.
+const takesStamps = "0"
 
 // acceptNode serves a connection that the server of another node has dialled.
 func (p *peers) acceptNode(nc net.Conn) {
@@ -69,7 +73,7 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 	}
 	switch kind := string(args[0]); {
 	case c.stream().Relayed() && len(args) == 5 && kind == "PROXY":
-		c.peer.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
+		c.peer.origin, c.laddr = origin{node: at(1), id: at(2), stamps: bytes.HasPrefix(args[1], []byte(takesStamps))}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
 		p.clients.renumber(c, c.peer.origin.id)
 	case len(args) == 3 && kind == rest.Resumes && p.member.inCluster():

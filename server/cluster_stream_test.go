@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/server/internal/proxy"
 )
 
 // newStreamingCluster returns three nodes without timeouts, whose followers have the leader's stream.
@@ -55,6 +56,26 @@ func TestMessageWaitsForItsClientsWrite(t *testing.T) {
 	subscriber.silent(other)
 	m.sync()
 	subscriber.reads(news("paid"))
+}
+
+// A node that has just started may proxy a subscriber before it opens its link. A relay of 0.6.0 would fail at a stamp.
+func TestRelayAsksForStampsItself(t *testing.T) {
+	const recordData, recordStamp = 1, 4
+	c := newFakeCluster(t, 2, nil)
+	c.dial(0).until("OK", "SET k v")
+	for node, want := range map[string]byte{takesStamps + "9": recordStamp, "2": recordData} {
+		nc, err := c.nodes[1].Dial(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		relay := newWire(t, &proxy.Conn{Conn: nc})
+		relay.send("PROXY " + node + " 7" + node + " 127.0.0.1:1 0")
+		relay.send(`CLIENT default 0 2 name "" "" 127.0.0.1:2`)
+		relay.send("SUBSCRIBE news")
+		if got, err := newWire(t, nc).r.ReadByte(); got != want {
+			t.Errorf("the first record for node %s is of kind %d (%v), want %d", node, got, err, want)
+		}
+	}
 }
 
 func TestPublishNeedsNoCommit(t *testing.T) {

@@ -207,7 +207,7 @@ func (g *groupStream) resume(c *conn) {
 // stampMessages tells the follower of a proxied subscriber on which log entry its messages depend. The mode standalone has no reads on
 // followers.
 func (g *groupStream) stampMessages(c *conn) {
-	if m := &g.s.member; m.leads && m.config.ClusterClientMode != modeStandalone && g.Streams(c.peer.origin.node) {
+	if m := &g.s.member; m.leads && m.config.ClusterClientMode != modeStandalone && c.peer.origin.stamps {
 		c.stream().Stamp(g.Applied())
 	}
 }
