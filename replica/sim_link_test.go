@@ -97,16 +97,14 @@ func simulateSlowLinks(seed uint64, shared bool) *world {
 
 func TestSimulateSlowLinks(t *testing.T) {
 	withoutChance(t)
-	deposed := 0
+	deposed := false
 	for seed := range uint64(*simSeeds / 20) {
 		if w := simulateSlowLinks(seed, false); len(w.failed) > 0 {
 			t.Errorf("seed %d: %s", seed, w.failed[0])
 		}
-		if seed < 3 && len(simulateSlowLinks(seed, true).failed) > 0 {
-			deposed++
-		}
+		deposed = deposed || len(simulateSlowLinks(seed, true).failed) > 0 // about one seed in ten shows the planted bug
 	}
-	if deposed == 0 {
+	if !deposed {
 		t.Error("heartbeats that wait behind entries depose no leader, so the links are not slow enough")
 	}
 }
