@@ -76,6 +76,9 @@ type Options struct {
 	Flush bool
 	// OwnServer says that nothing else uses the server, so a flush covers all its databases.
 	OwnServer bool
+	// LoadData, if set, fills a server before each round, through connections of dial. The database must be empty at the start, and
+	// the run's keys are deleted between the rounds and, unless Keep is set, after them.
+	LoadData func(ctx context.Context, addr string, dial func(ctx context.Context, addr string) (net.Conn, error)) error
 
 	evalds   []string                   // the addresses of the servers that are evald
 	clusters map[string]*remote.Cluster // those of Addrs that are sharded
@@ -225,7 +228,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return report, err
 }
 
-func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
+func runAll(ctx context.Context, o Options, loads []workload) (_ *Report, err error) {
 	report := newReport(o)
 	report.describeLoad(o, loads)
 	for _, lib := range o.Libraries {
@@ -239,14 +242,22 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 		first = -1
 	}
 	fresh := o.FreshRounds && (o.Rounds-first)*len(rates) > 1
+	if o.LoadData != nil {
+		if err := o.onServers(ctx, setup.requireEmpty); err != nil {
+			return nil, err
+		}
+		fresh = true
+	}
 	stale := fresh && o.onServers(ctx, setup.requireEmpty) != nil
 	var data *resetter
 	if fresh && !stale {
-		var err error
 		if data, err = newResetter(ctx, o); err != nil {
 			return nil, err
 		}
 		o.Dial = data.dial
+		if o.LoadData != nil && !o.Keep {
+			defer func() { err = cmp.Or(err, data.reset(context.WithoutCancel(ctx))) }()
+		}
 	}
 	for _, load := range loads {
 		for _, rate := range rates {
@@ -310,6 +321,11 @@ func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
 
 // measure sets one workload up on one server and runs one round of it.
 func measure(ctx context.Context, o Options, load workload, addr string, rate, round int, first bool) (Result, error) {
+	if o.LoadData != nil {
+		if err := o.LoadData(ctx, addr, o.Dial); err != nil {
+			return Result{}, err
+		}
+	}
 	conn, err := o.Dial(ctx, addr)
 	if err != nil {
 		return Result{}, err

@@ -232,7 +232,7 @@ func (s setup) requireEmpty() error {
 	return s.everywhere(func(c *respclient.Client) error {
 		size, err := c.Do("DBSIZE")
 		if err == nil && size.Integer() > 0 {
-			err = errors.New("the database has keys, and each round of a comparison starts without data: use an empty one")
+			err = errors.New("the database has keys, and each round must start without them: use an empty one")
 		}
 		return err
 	})

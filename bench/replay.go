@@ -3,6 +3,8 @@ package bench
 // This file sends recorded requests in their order.
 
 import (
+	"time"
+
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -11,6 +13,8 @@ import (
 type Recorded struct {
 	Call int      // the index in Options.Calls under which it is reported
 	Args []string // the command and its arguments, sent as they are
+	// At is when the request was recorded, from the first one. It never decreases.
+	At time.Duration
 }
 
 // generator makes the requests of a custom workload.

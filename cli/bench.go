@@ -23,7 +23,7 @@ const benchHelp = `Measures a Lua script, a function, any command, or built-in w
   evald bench --library shop.lua --function reserve --keys 'item:%{uniform:1000}'
   evald bench --command '9 GET k:%{zipf}' --command '1 SET k:%{zipf} %{data}' --html report.html
   evald bench --script new.lua --against old.lua --setup fill.lua 'user=%{zipf}' limit=100
-  evald bench --monitor traffic.log --dir lua --addr 127.0.0.1:6379,127.0.0.1:7000
+  evald bench --recording traffic --dir lua --addr 127.0.0.1:6379,127.0.0.1:7000
 
 Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, %{random:BYTES}, %{now:UNIT}, and
 %{same:N}, which repeats the request's N-th number. RANGE is COUNT or MIN..MAX. All parameters are optional.
@@ -59,12 +59,14 @@ func benchFlags() []cli.Flag {
 		repeatable("args", "space-separated argument `TEMPLATES` for the Lua file or function"),
 		repeatable("command", "send `'[WEIGHT] COMMAND ARG...'`; repeat for a mix; EVAL accepts a .lua file name"),
 		repeatable("library", "load the function library in `FILE` for the run; repeatable"),
-		&cli.StringFlag{Name: "monitor", Usage: "replay the saved output of redis-cli MONITOR in `FILE` (defaults to 1 client)"},
-		&cli.StringFlag{Name: "dir", Usage: "with --monitor, take the text and names of scripts from `DIR`"},
+		&cli.StringFlag{Name: "monitor", Aliases: []string{"recording"},
+			Usage: "replay `PATH`: a directory from evald record, or the saved output of redis-cli MONITOR (defaults to 1 client)"},
+		&cli.StringFlag{Name: "dir", Usage: "with --monitor, run the scripts and libraries in `DIR` in place of the recorded ones"},
 		&cli.StringFlag{Name: "against", Usage: "compare the run time with that of the older script, library or directory in `PATH`; " +
 			"needs an empty database, and without --addr starts its own server"},
 		&cli.BoolFlag{Name: "allow-different", Usage: "with --against, time the versions even if their replies or data differ"},
 		&cli.BoolFlag{Name: "allow-skipped", Usage: "with --monitor, leave out the calls of scripts whose text is unknown"},
+		&cli.BoolFlag{Name: "allow-untested", Usage: "with --monitor and --against, time the versions even if changed code never runs"},
 		repeatable("setup", "run the Lua script in `FILE` before each round"),
 		repeatable("teardown", "run the Lua script in `FILE` after the run"),
 		repeatable("pattern", "comma-separated `NAMES` of bundled functions or libraries, or all "+
