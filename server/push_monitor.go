@@ -93,7 +93,7 @@ func (m *monitors) feed(db *engine.DB, from string, spec *command.Spec, args [][
 			return
 		}
 	}
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", m.clock.Micros/1e6, m.clock.Micros%1e6, db.Index(), from)
+	line := m.head(db, from)
 	for i, a := range args {
 		line = append(line, ' ')
 		if redact.IsSecret(spec, args, i) {
@@ -101,6 +101,19 @@ func (m *monitors) feed(db *engine.DB, from string, spec *command.Spec, args [][
 		}
 		line = quote.Append(line, a)
 	}
+	m.send(line)
+}
+
+// snapshot shows the moment at which a replica's snapshot is taken, by which `evald record` joins it to the traffic.
+func (m *monitors) snapshot(replica *conn) {
+	m.send(append(m.head(replica.DB, replica.monitorName()), ` "psync"`...))
+}
+
+func (m *monitors) head(db *engine.DB, from string) []byte {
+	return fmt.Appendf(nil, "+%d.%06d [%d %s]", m.clock.Micros/1e6, m.clock.Micros%1e6, db.Index(), from)
+}
+
+func (m *monitors) send(line []byte) {
 	line = append(line, '\r', '\n')
 	for _, c := range m.all {
 		c.out.Append(line)

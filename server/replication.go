@@ -77,6 +77,10 @@ func (h *replicationHost) Acknowledged()                            { h.acks.ser
 func (h *replicationHost) Mark() int                                { return h.pushes.list.len() }
 func (h *replicationHost) Unwind(mark int)                          { h.pushes.drop(mark) }
 
+func (h *replicationHost) ShowSnapshot(replica replication.Conn) {
+	h.monitors.snapshot((*conn)(replica.(*replicaConn)))
+}
+
 func (h *replicationHost) UnblockWriters() {
 	for _, c := range slices.Clone(h.clients.all) {
 		if w := c.wait.block; w != nil && mayWrite(w.spec, w.args) {

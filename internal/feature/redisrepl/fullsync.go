@@ -42,7 +42,7 @@ func (s *Session) fullSync(r *bufio.Reader, at Position) error {
 		return err
 	}
 	defer file.Close()
-	if err := copySnapshot(countedFile{file, s.stats}, r); err != nil {
+	if err := CopySnapshot(countedFile{file, s.stats}, r); err != nil {
 		return fmt.Errorf("receive the RDB file: %w", err)
 	}
 	stream, err := newSpool(r, s.set.Dir)

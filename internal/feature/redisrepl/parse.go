@@ -146,8 +146,8 @@ func readLine(r *bufio.Reader) (string, error) {
 // idLength is the length of a replication ID, and of the mark that ends an RDB file of unknown size.
 const idLength = 40
 
-// copySnapshot copies the RDB file of a full sync to w, and leaves r at the first byte of the stream.
-func copySnapshot(w io.Writer, r *bufio.Reader) error {
+// CopySnapshot copies the RDB file of a full sync to w, and leaves r at the first byte of the stream.
+func CopySnapshot(w io.Writer, r *bufio.Reader) error {
 	line, err := readLine(r)
 	if err != nil {
 		return err

@@ -52,16 +52,16 @@ func FuzzSnapshotFraming(f *testing.F) {
 	f.Add("$-1\r\n")
 	f.Add("\n$EOF:short\r\n")
 	f.Fuzz(func(t *testing.T, file string) {
-		_ = copySnapshot(io.Discard, bufio.NewReader(strings.NewReader(file))) // as a frame, it must only not panic
+		_ = CopySnapshot(io.Discard, bufio.NewReader(strings.NewReader(file))) // as a frame, it must only not panic
 		file = strings.ReplaceAll(file, mark, "-")
 		for _, frame := range []string{fmt.Sprintf("\n\n$%d\r\n%s", len(file), file), "$EOF:" + mark + "\r\n" + file + mark} {
 			var got strings.Builder
 			r := bufio.NewReaderSize(iotest.HalfReader(strings.NewReader(frame+"stream")), 64)
-			err := copySnapshot(&got, r)
+			err := CopySnapshot(&got, r)
 			if rest, _ := io.ReadAll(r); err != nil || got.String() != file || string(rest) != "stream" {
 				t.Fatalf("%q: got %q, then %q: %v", frame, got.String(), rest, err)
 			}
-			if copySnapshot(io.Discard, bufio.NewReader(strings.NewReader(frame[:len(frame)-1]))) == nil {
+			if CopySnapshot(io.Discard, bufio.NewReader(strings.NewReader(frame[:len(frame)-1]))) == nil {
 				t.Fatalf("%q passes without its last byte", frame)
 			}
 		}

@@ -100,6 +100,8 @@ type Clients interface {
 	ConnOf(c command.Client) Conn
 	// UnblockWriters fails and closes the clients that are blocked in a command that writes.
 	UnblockWriters()
+	// ShowSnapshot tells the clients in MONITOR that a replica's snapshot has the commands so far, and no later ones.
+	ShowSnapshot(replica Conn)
 	// Acknowledged lets WAIT and WAITAOF count the replicas again.
 	Acknowledged()
 

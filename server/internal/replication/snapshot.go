@@ -85,6 +85,7 @@ func (d *downstream) stepSnapshot() {
 	p.stage, p.snapshot = syncing, d.writing
 	d.fullSyncs++
 	d.Log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
+	d.ShowSnapshot(p.c)
 	d.CommitNow()
 	d.write(p)
 }
