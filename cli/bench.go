@@ -66,7 +66,7 @@ func benchFlags() []cli.Flag {
 			"needs an empty database, and without --addr starts its own server"},
 		&cli.BoolFlag{Name: "allow-different", Usage: "with --against, time the versions even if their replies or data differ"},
 		&cli.BoolFlag{Name: "allow-skipped", Usage: "with --monitor, leave out the calls of scripts whose text is unknown"},
-		&cli.BoolFlag{Name: "allow-untested", Usage: "with --monitor and --against, time the versions even if changed code never runs"},
+		&cli.BoolFlag{Name: "allow-untested", Usage: "with --against, time the versions even if no change of a script runs"},
 		repeatable("setup", "run the Lua script in `FILE` before each round"),
 		repeatable("teardown", "run the Lua script in `FILE` after the run"),
 		repeatable("pattern", "comma-separated `NAMES` of bundled functions or libraries, or all "+

@@ -79,8 +79,8 @@ func (a *App) benchAgainst(c *cli.Context, old, changed bench.Options) error {
 	}
 	before := changed
 	before.Calls, before.Replay, before.Libraries = old.Calls, old.Replay, old.Libraries
-	if !c.Bool("allow-different") {
-		err = a.requireSameResults(c.Context, [2]bench.Options{before, changed})
+	if !c.Bool("allow-different") && !c.IsSet("monitor") { // benchMonitor has compared those
+		err = a.requireSameResults(c, [2]bench.Options{before, changed})
 	}
 	var result *bench.Comparison
 	if err == nil {

@@ -6,84 +6,111 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
 	"github.com/evald/evald/internal/tool/monitorlog"
+	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/tool/verify"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
-// requireSameResults runs one round of each version on servers in this process.
-func (a *App) requireSameResults(ctx context.Context, versions [2]bench.Options) error {
-	sides, now := &verifySides{Options: verify.Options{Progress: func(string, int, int) {}}}, time.Now()
-	defer sides.close(ctx, a)
-	if err := sides.open(ctx, a, now); err != nil {
-		return err
+// compareLocally runs the setup script and then round on two servers in this process. r is nil unless round replays a log.
+// The report is nil if a library does not load there: it may need one of --addr.
+func (a *App) compareLocally(ctx context.Context, sides *verifySides, versions [2]bench.Options, r *recording,
+	round func(*verify.Verifier) error) (*verify.Report, error) {
+	start, o := time.Now(), versions[1]
+	if r != nil {
+		start = time.UnixMicro(r.Start)
 	}
-	for side, o := range versions {
-		for _, lib := range o.Libraries {
-			if _, err := sides.Servers[side].Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
-				fmt.Fprintf(a.Err, "warning: the results were not compared: %v\n", err) // it may need a library of --addr
-				return nil
-			}
+	defer sides.close(ctx, a)
+	if err := sides.open(ctx, a, start); err != nil {
+		return nil, err
+	}
+	v, err := a.startVerifier(ctx, sides, r, transfer.Output{Err: a.Err, Progress: sides.Progress})
+	if err != nil {
+		return nil, err
+	}
+	for i, lib := range o.Libraries {
+		for side := 0; side < 2 && err == nil; side++ {
+			err = v.LoadLibrary(verify.Versions{Name: lib.Name, Sources: [2]string{versions[0].Libraries[i].Source, lib.Source}}, side)
 		}
 	}
-	v, err := verify.New(sides.Options)
+	if r != nil && err == nil {
+		err = r.Load(v)
+	}
 	if err != nil {
-		return err
+		fmt.Fprintf(a.Err, "warning: the results were not compared: %v\n", err)
+		return nil, nil
 	}
-	if err := verifyRound(v, versions, now.UnixMicro()); err != nil {
-		return err
+	if sent := v.Sent; o.Setup != "" {
+		if err := o.EnsureDefaults(); err != nil {
+			return nil, err
+		}
+		v.Sent = nil
+		setup := &monitorlog.Request{Args: []string{"EVAL", "", "0", strconv.Itoa(o.Keyspace), strconv.Itoa(o.DataSize)},
+			Micros: start.UnixMicro(), Script: monitorlog.Script{Name: "setup"}}
+		if err := v.Add(verify.Call{Request: setup, Sources: [2]string{o.Setup, o.Setup}}); err != nil {
+			return nil, err
+		}
+		v.Sent = sent
 	}
-	report, err := v.Finish()
-	if err != nil {
-		return err
+	if err := round(v); err != nil {
+		return nil, err
 	}
-	if report.Differs() {
-		report.WriteDifferences(a.Err)
-		return exitCode{code: 2, error: errors.New("the versions give different results: use --allow-different to time them anyway")}
-	}
-	for _, gap := range report.Gaps() {
-		fmt.Fprintln(a.Err, "warning: results were not compared for", gap)
-	}
-	return nil
+	return v.Finish()
 }
 
-// verifyRound passes the setup script and the requests of a round to v.
-func verifyRound(v *verify.Verifier, versions [2]bench.Options, now int64) error {
-	o := versions[1]
+// requireSameResults checks one round of generated requests.
+func (a *App) requireSameResults(c *cli.Context, versions [2]bench.Options) error {
+	o, n := versions[1], 0
 	if o.Requests == 0 {
 		o.Requests = againstRequests
 	}
 	if err := o.EnsureDefaults(); err != nil {
 		return err
 	}
-	n := 0
-	newCall := func(name string, args ...string) verify.Call {
-		return verify.Call{Request: &monitorlog.Request{Line: n, Micros: now + int64(n), Args: args, Script: monitorlog.Script{Name: name}}}
-	}
-	if o.Setup != "" {
-		call := newCall("setup", "EVAL", "", "0", strconv.Itoa(o.Keyspace), strconv.Itoa(o.DataSize))
-		call.Sources = [2]string{o.Setup, o.Setup}
-		if err := v.Add(call); err != nil {
-			return err
-		}
-	}
-	return o.EachRequest(func(r bench.Recorded) error {
-		n++
-		call := newCall(o.Calls[r.Call].Name, r.Args...)
-		for side, version := range versions {
-			args := r.Args
-			if len(version.Replay) > 0 {
-				args = version.Replay[(n-1)%len(version.Replay)].Args
+	sides := &verifySides{Options: verify.Options{Progress: noProgress}}
+	report, err := a.compareLocally(c.Context, sides, versions, nil, func(v *verify.Verifier) error {
+		now := time.Now().UnixMicro()
+		return o.EachRequest(func(r bench.Recorded) error {
+			n++
+			request := &monitorlog.Request{Line: n, Micros: now + int64(n), Args: r.Args, Script: monitorlog.Script{Name: o.Calls[r.Call].Name}}
+			call := verify.Call{Request: request, Sources: [2]string{versions[0].Calls[r.Call].Script, o.Calls[r.Call].Script}}
+			if call.IsScript() && (call.Name() == "eval" || call.Name() == "eval_ro") {
+				call.Sources = [2]string{r.Args[1], r.Args[1]}
 			}
-			call.Sources[side] = version.Calls[r.Call].Script
-			if call.IsScript() && !strings.Contains(strings.ToLower(args[0]), "sha") {
-				call.Sources[side] = args[1]
-			}
-		}
-		return v.Add(call)
+			return v.Add(call)
+		})
 	})
+	if err != nil {
+		return err
+	}
+	return a.acceptResults(c, report)
+}
+
+// acceptResults refuses to time versions that give different results, or a script of which no change runs. report may be nil.
+func (a *App) acceptResults(c *cli.Context, report *verify.Report) error {
+	if report == nil {
+		return nil
+	}
+	if text := report.Reproduced(); text != "" {
+		fmt.Fprintln(a.Err, "reproduced:", text)
+	}
+	if report.Differs() && !c.Bool("allow-different") {
+		report.WriteDifferences(a.Err)
+		return exitCode{code: 2, error: errors.New("the versions give different results: use --allow-different to time them anyway")}
+	}
+	for _, gap := range report.Gaps() {
+		fmt.Fprintln(a.Err, "warning: not verified:", reply.Harmless(gap))
+	}
+	if i := slices.IndexFunc(report.Untested, func(u verify.Untested) bool { return !u.Partly }); i >= 0 && !c.Bool("allow-untested") {
+		return fmt.Errorf("no change of %s runs, so none would be timed: give it data and calls that reach one, or use --allow-untested",
+			report.Untested[i].Name)
+	}
+	return nil
 }

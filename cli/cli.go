@@ -97,7 +97,7 @@ func (a *App) runCommand(ctx context.Context, args []string) error {
 		Commands: []*cli.Command{a.serveCommand(), a.promptCommand(), a.newCommand(), a.devCommand(), a.testCommand(), a.typesCommand(),
 			a.generateCommand(), a.flattenCommand(), a.deployCommand(), a.profileCommand(), a.debugCommand(), a.replayCommand(),
 			a.scriptsCommand(), a.clusterCommand(), a.backupCommand(), a.restoreCommand(), a.checkCommand(), a.importCommand(),
-			a.exportCommand(), a.migrateCommand(), a.tzdataCommand(), a.benchCommand(), a.verifyCommand(),
+			a.exportCommand(), a.migrateCommand(), a.tzdataCommand(), a.recordCommand(), a.benchCommand(), a.verifyCommand(),
 			a.completionCommand(), a.manualCommand(), a.versionCommand()},
 		EnableBashCompletion: true,
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/tool/scriptdump"
 	"github.com/evald/evald/internal/wire/reply"
@@ -37,8 +39,7 @@ func (a *App) scriptsDumpCommand() *cli.Command {
 			if c.NArg() != 1 || c.Args().First() == "" {
 				return errors.New("scripts dump takes one directory")
 			}
-			d := &scriptDump{app: a, dir: c.Args().First(), found: map[string]scriptdump.Script{}, wanted: map[string]scriptdump.Script{}}
-			return d.run(c)
+			return newScriptDump(a, c.Args().First()).run(c)
 		},
 	}
 }
@@ -49,6 +50,10 @@ type scriptDump struct {
 	dir    string
 	found  map[string]scriptdump.Script
 	wanted map[string]scriptdump.Script // their Source is not known yet
+}
+
+func newScriptDump(a *App, dir string) *scriptDump {
+	return &scriptDump{app: a, dir: dir, found: map[string]scriptdump.Script{}, wanted: map[string]scriptdump.Script{}}
 }
 
 func (d *scriptDump) run(c *cli.Context) error {
@@ -73,7 +78,7 @@ func (d *scriptDump) run(c *cli.Context) error {
 			return err
 		}
 		for _, e := range servers {
-			if err := d.readServer(c.Context, e, !fromLog); err != nil {
+			if err := d.readServer(c.Context, e, true, !fromLog); err != nil {
 				return fmt.Errorf("%s: %w", e.addr, err)
 			}
 		}
@@ -107,41 +112,52 @@ func (d *scriptDump) present() (map[string]project.File, error) {
 }
 
 func (d *scriptDump) readLog(name string, present map[string]project.File) error {
-	log, err := d.app.readMonitorLog(name)
+	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
-	sent, unknown := log.Identify(nil)
-	known := map[string]string{}
-	for _, f := range all() { // evald's clients never send these
-		known[f.SHA1] = f.Script
+	defer f.Close()
+	log, err := monitorlog.Survey(f, d.app.Commands(), math.MaxInt)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
+	texts := map[string]string{}
 	for sha, f := range present {
-		known[sha] = f.Source
+		texts[sha] = f.Source
 	}
-	for sha, s := range sent {
-		known[sha], d.found[sha] = s.Source, scriptdump.Script{Source: s.Source}
+	d.addLog(log, nil, texts)
+	return nil
+}
+
+// addLog adds the scripts of a log. files give them names, and together with texts, which is by SHA1, the texts that the log lacks.
+func (d *scriptDump) addLog(log *monitorlog.Contents, files []monitorlog.Script, texts map[string]string) {
+	for _, f := range all() { // evald's clients never send these
+		texts[f.SHA1] = f.Script
 	}
-	for _, word := range unknown {
-		sha, _, _ := strings.Cut(strings.ToLower(word), "@") // a call id follows
-		if source, ok := known[sha]; ok {
+	for sha, s := range log.Identify(files, nil) {
+		if !slices.ContainsFunc(files, func(f monitorlog.Script) bool { return f.Name == s.Name }) {
+			s.Name = ""
+		}
+		d.found[sha] = scriptdump.Script{Source: s.Source, Name: s.Name}
+	}
+	for _, sha := range log.Unknown() {
+		if source, ok := texts[sha]; ok {
 			d.found[sha] = scriptdump.Script{Source: source}
 		} else if len(sha) == 40 && luasource.IsHex(sha) {
 			d.wanted[sha] = scriptdump.Script{}
 		}
 	}
-	return nil
 }
 
-// readServer fetches the wanted scripts that a server has, or all of its scripts.
-func (d *scriptDump) readServer(ctx context.Context, e endpoint, everything bool) error {
+// readServer can add all the scripts of a server to the wanted ones, and fetch those that it has.
+func (d *scriptDump) readServer(ctx context.Context, e endpoint, fetch, everything bool) error {
 	conn, err := e.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	if everything {
-		if err := d.list(conn, e.addr); err != nil {
+		if err := d.list(conn, e.addr); err != nil || !fetch {
 			return err
 		}
 	}

@@ -1,6 +1,6 @@
 package cli
 
-// This file has `evald verify`: its flags, its servers and the versions of its scripts. Package verify compares.
+// This file has `evald verify`: its flags and its servers. Package verify compares.
 
 import (
 	"cmp"
@@ -8,15 +8,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/tool/ownkeys"
 	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/tool/verify"
@@ -24,11 +24,12 @@ import (
 	"github.com/evald/evald/project"
 )
 
-const verifyHelp = `Replays a MONITOR log twice, and compares every reply, key, value and TTL:
+const verifyHelp = `Replays a recording twice, and compares every reply, message, key, value and TTL:
 
-  evald verify --monitor traffic.log --addr 127.0.0.1:7001                  a test server against this evald
-  evald verify --monitor traffic.log --addr 127.0.0.1:7001,127.0.0.1:7002   two test servers
-  evald verify --monitor traffic.log --dir lua --against old/lua            two versions of the scripts
+  evald verify --recording traffic --addr 127.0.0.1:7001                  a test server against this evald
+  evald verify --recording traffic --addr 127.0.0.1:7001,127.0.0.1:7002   two test servers
+  evald verify --recording traffic --dir lua                              the recorded scripts against edited ones
+  evald verify --recording traffic --dir lua --against old/lua            two versions of the scripts
 
 The servers must be empty, and the replay's keys are deleted afterwards.
 Exit status: 0 no difference, 1 failed or incomplete run, 2 differences.`
@@ -39,11 +40,13 @@ func (a *App) verifyCommand() *cli.Command {
 		Usage:       "check that two servers, or two versions of scripts, give the same results",
 		Description: verifyHelp,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "monitor", Usage: "replay the saved output of redis-cli MONITOR in `FILE`"},
+			&cli.StringFlag{Name: "monitor", Aliases: []string{"recording"},
+				Usage: "replay `PATH`: a directory from evald record, or the saved output of redis-cli MONITOR"},
 			&cli.StringFlag{Name: "addr", Usage: "one test server, or two separated by a comma: " + addressForms},
-			&cli.StringFlag{Name: "dir", Usage: "take scripts and function libraries from `DIR`"},
-			&cli.StringFlag{Name: "against", Usage: "run the older scripts in `DIR` on the first side, and those of --dir on the second"},
-			&cli.StringFlag{Name: "rdb", Usage: "import `FILE` into both sides first"},
+			&cli.StringFlag{Name: "dir", Usage: "on the second side, run the scripts and libraries in `DIR` in place of the recorded ones"},
+			&cli.StringFlag{Name: "against", Usage: "on the first side, run the older scripts and libraries in `DIR`"},
+			&cli.StringFlag{Name: "rdb", Usage: "import `FILE` into both sides first, in place of a recording's snapshot"},
+			&cli.BoolFlag{Name: "allow-untested", Usage: "only warn if changed code never runs, or the replay misses what the log shows"},
 			&cli.BoolFlag{Name: "allow-data", Usage: "accept servers that have keys, which the replay changes; never flush them"},
 			&cli.BoolFlag{Name: "flush", Usage: "flush the servers afterwards and where the log does, including other clients' keys"},
 			&cli.BoolFlag{Name: "json", Usage: "print the report as JSON"},
@@ -53,17 +56,16 @@ func (a *App) verifyCommand() *cli.Command {
 }
 
 func (a *App) runVerify(c *cli.Context) error {
+	info, err := os.Stat(c.String("monitor"))
 	switch {
 	case c.String("monitor") == "":
-		return errors.New("verify: needs --monitor FILE")
+		return errors.New("verify: needs --recording DIR or --monitor FILE")
 	case c.Args().Present():
 		return noArgs(c)
-	case c.String("addr") == "" && c.String("against") == "":
-		return errors.New("verify: needs --addr to compare servers, or --against to compare versions")
+	case c.String("addr")+c.String("dir")+c.String("against") == "" && err == nil && !info.IsDir():
+		return errors.New("verify: needs --addr to compare servers, or --dir to compare versions")
 	case c.Bool("flush") && c.Bool("allow-data"):
 		return errors.New("verify: --flush and --allow-data are mutually exclusive")
-	case c.IsSet("against") && (c.String("dir") == "" || c.String("against") == ""):
-		return errors.New("verify: --against needs the directory of the old scripts, and --dir that of the new ones")
 	}
 	report, err := a.verifyLog(c)
 	if c.Context.Err() != nil {
@@ -71,7 +73,7 @@ func (a *App) runVerify(c *cli.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("verify: %w", err)
 	}
-	if c.Bool("json") {
+	if report.AllowUntested = c.Bool("allow-untested"); c.Bool("json") {
 		err = json.NewEncoder(a.Out).Encode(report)
 	} else {
 		err = report.WriteText(a.Out)
@@ -85,53 +87,38 @@ func (a *App) runVerify(c *cli.Context) error {
 }
 
 func (a *App) verifyLog(c *cli.Context) (_ *verify.Report, err error) {
-	code, err := a.readVerifiedCode(c.String("against"), c.String("dir"))
+	r, err := a.openRecording(c)
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.Open(c.String("monitor"))
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	output, erase := a.transferOutput()
+	defer r.file.Close()
+	output, erase := a.progressOutput()
 	defer erase()
-	if !isTerminal(a.Err) {
-		output.Progress = progressLines(a.Err)
-	}
-	log := monitorlog.NewStream(newProgressReader(f, output.Progress), a.Commands(), code.known)
-	unit, readErr := log.Next()
-	if errors.Is(readErr, io.EOF) {
-		return nil, fmt.Errorf("%s has no command that can be replayed", f.Name())
-	} else if readErr != nil {
-		return nil, fmt.Errorf("%s: %w", f.Name(), readErr)
-	}
-	sides := &verifySides{Options: verify.Options{Progress: output.Progress}}
+	sides := &verifySides{Options: verify.Options{Progress: output.Progress, KeepData: c.Bool("allow-data")}}
 	defer func() { err = errors.Join(err, sides.close(c.Context, a)) }()
-	if err := a.prepareSides(c, sides, code, time.UnixMicro(unit[0].Micros), output); err != nil {
+	if err := a.prepareSides(c, sides, r, output); err != nil {
 		return nil, err
 	}
-	v, err := verify.New(sides.Options)
+	v, err := a.startVerifier(c.Context, sides, r, output)
 	if err != nil {
 		return nil, err
 	}
-	for ; readErr == nil; unit, readErr = log.Next() {
-		if err := cmp.Or(c.Context.Err(), code.replay(v, unit, c.Bool("allow-data"))); err != nil {
-			return nil, err
-		}
-	}
-	if !errors.Is(readErr, io.EOF) {
-		return nil, fmt.Errorf("%s: %w", f.Name(), readErr)
+	defer func() { err = cmp.Or(err, v.Close()) }()
+	log := r.stream(output.Progress)
+	if err := r.Load(v); err != nil {
+		return nil, err
+	} else if err := r.Replay(v, log, c.Context.Err); err != nil {
+		return nil, err
 	}
 	report, err := v.Finish()
 	if err == nil {
-		report.NotReplayed, report.Uncalled = log.Skipped, code.uncalled(report)
+		report.NotReplayed = log.Skipped
 	}
 	return report, err
 }
 
-// prepareSides connects to both servers, and loads their data and libraries.
-func (a *App) prepareSides(c *cli.Context, s *verifySides, code *verifiedCode, start time.Time, output transfer.Output) (err error) {
+// prepareSides connects to both servers, and imports --rdb.
+func (a *App) prepareSides(c *cli.Context, s *verifySides, r *recording, output transfer.Output) (err error) {
 	if c.String("addr") != "" {
 		if s.endpoints, err = a.servers(c, strings.Split(c.String("addr"), ",")...); err != nil {
 			return fmt.Errorf("--addr: %w", err)
@@ -141,34 +128,50 @@ func (a *App) prepareSides(c *cli.Context, s *verifySides, code *verifiedCode, s
 		return errors.New("--addr takes one or two servers, without a database: the log names the databases")
 	}
 	if !c.Bool("flush") {
-		if err := s.track(c.Context, a, code, c.Bool("allow-data")); err != nil {
+		if err := s.track(c.Context, a, r); err != nil {
 			return err
 		}
 	}
-	if err := s.open(c.Context, a, start); err != nil {
+	if err := s.open(c.Context, a, time.UnixMicro(r.Start)); err != nil {
 		return err
 	}
-	if err := s.check(c.Bool("allow-data")); err != nil {
+	if err := s.check(s.KeepData); err != nil || !c.IsSet("rdb") {
 		return err
 	}
-	output.Out = output.Err
-	for side, server := range s.Servers {
-		if c.IsSet("rdb") {
-			o := transfer.Import{Output: output, Format: a.RDB, To: s.endpoints[side].transferServer(), DB: allDatabases, Replace: true}
-			if s.VirtualTime {
-				o.Now = start.UnixMilli()
-			}
-			if err := o.File(c.Context, c.String("rdb"), nil); err != nil {
-				return fmt.Errorf("--rdb: %w", err)
-			}
+	output.Out, r.snapshot = output.Err, ""
+	for _, e := range s.endpoints {
+		o := transfer.Import{Output: output, Format: a.RDB, To: e.transferServer(), DB: allDatabases, Replace: true}
+		if s.VirtualTime {
+			o.Now = r.Start / 1000
 		}
-		for _, lib := range code.libraries[side] {
-			if _, err := server.Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
-				return fmt.Errorf("%s: %w", lib.Path, err)
-			}
+		if err := o.File(c.Context, c.String("rdb"), nil); err != nil {
+			return fmt.Errorf("--rdb: %w", err)
 		}
 	}
 	return nil
+}
+
+// startVerifier loads the snapshot of r, which may be nil, and then starts MONITOR.
+func (a *App) startVerifier(ctx context.Context, s *verifySides, r *recording, output transfer.Output) (*verify.Verifier, error) {
+	now := time.Now()
+	for side, e := range s.endpoints {
+		if r != nil && r.snapshot != "" {
+			if s.VirtualTime {
+				now = time.UnixMicro(r.Start)
+			}
+			if err := a.loadSnapshot(ctx, r, transfer.Import{Output: output, To: e.transferServer()}, now, false); err != nil {
+				return nil, err
+			}
+		}
+		conn, err := s.dial(ctx, e)
+		if err == nil {
+			err = s.Servers[side].Monitor(conn)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return verify.New(s.Options)
 }
 
 // verifySides are the two servers of a comparison.
@@ -180,14 +183,18 @@ type verifySides struct {
 }
 
 // track makes the replay spare the keys of other clients on the servers of --addr. It must precede open.
-func (s *verifySides) track(ctx context.Context, a *App, code *verifiedCode, allowData bool) error {
+func (s *verifySides) track(ctx context.Context, a *App, r *recording) error {
+	var libraries []project.File
+	for _, lib := range r.benchLibraries(1, nil) {
+		libraries = append(libraries, project.File{Name: lib.Name})
+	}
 	for side := range s.endpoints {
 		e := &s.endpoints[side]
 		info, err := e.do(ctx, "INFO") // a production server that was named by mistake must not be scanned and monitored
-		if err := cmp.Or(err, checkReplayTarget(e.addr, reply.ParseInfo(info.String()), allowData)); err != nil {
+		if err := cmp.Or(err, checkReplayTarget(e.addr, reply.ParseInfo(info.String()), s.KeepData)); err != nil {
 			return err
 		}
-		if err := a.trackKeys(ctx, e, ownkeys.All, code.libraries[side]); err != nil {
+		if err := a.trackKeys(ctx, e, ownkeys.All, libraries); err != nil {
 			return err
 		}
 		keys := e.keys
@@ -213,6 +220,8 @@ func (s *verifySides) open(ctx context.Context, a *App, start time.Time) error {
 	if s.VirtualTime {
 		names, local.Time, local.Config = []string{"old", "new"}, start, map[string]string{"enable-debug-command": "yes"}
 	}
+	// An idle event loop keeps its scheduler slot for up to 10 ms. Without spare ones, every exchange on 2 cores would wait for that.
+	runtime.GOMAXPROCS(max(4, runtime.GOMAXPROCS(0)))
 	for side, name := range names {
 		if side < len(s.endpoints) {
 			name = s.endpoints[side].addr
@@ -223,14 +232,23 @@ func (s *verifySides) open(ctx context.Context, a *App, start time.Time) error {
 			}
 			s.closers, s.endpoints = append(s.closers, server.Close), append(s.endpoints, endpoint{addr: server.Addr(), db: allDatabases})
 		}
-		conn, err := s.endpoints[side].open(ctx)
+		conn, err := s.dial(ctx, s.endpoints[side])
 		if err != nil {
 			return err
 		}
-		stop := context.AfterFunc(ctx, func() { conn.Close() })
-		s.closers, s.Servers[side] = append(s.closers, func() { stop(); conn.Close() }), verify.NewServer(name, conn)
+		s.Servers[side] = verify.NewServer(name, conn)
 	}
 	return nil
+}
+
+// dial returns a connection that lasts until close, or until ctx ends.
+func (s *verifySides) dial(ctx context.Context, e endpoint) (net.Conn, error) {
+	conn, err := e.open(ctx)
+	if err == nil {
+		stop := context.AfterFunc(ctx, func() { conn.Close() })
+		s.closers = append(s.closers, func() { stop(); conn.Close() })
+	}
+	return conn, err
 }
 
 // check refuses servers that a replay must not, or cannot, use.
@@ -280,120 +298,4 @@ func (s *verifySides) close(ctx context.Context, a *App) (err error) {
 		stop()
 	}
 	return err
-}
-
-// verifiedCode is the Lua code of each side.
-type verifiedCode struct {
-	dirs      [2]string
-	known     []monitorlog.Script
-	versions  map[string][2]string // sources by name; empty without --against, when scripts run as they were recorded
-	libraries [2][]project.File
-	called    map[string]bool
-}
-
-func (a *App) readVerifiedCode(against, dir string) (*verifiedCode, error) {
-	code := &verifiedCode{dirs: [2]string{cmp.Or(against, dir), dir}, versions: map[string][2]string{}, called: map[string]bool{}}
-	if dir == "" {
-		return code, nil
-	}
-	for side, dir := range code.dirs {
-		p, err := a.readProject(dir)
-		if err != nil {
-			return nil, err
-		}
-		if len(p.Scripts)+len(p.Libraries) == 0 {
-			return nil, fmt.Errorf("no script or library in %s", dir)
-		}
-		code.libraries[side] = p.Libraries
-		for _, f := range p.Scripts {
-			code.known = append(code.known, monitorlog.Script{Name: f.ScriptName(), Source: f.Source})
-			if sources := code.versions[f.ScriptName()]; against != "" {
-				sources[side] = f.Source
-				code.versions[f.ScriptName()] = sources
-			}
-		}
-	}
-	return code, nil
-}
-
-// replay gives each script of a unit its versions, and passes the unit on.
-func (code *verifiedCode) replay(v *verify.Verifier, unit []*monitorlog.Request, keepData bool) error {
-	var calls []verify.Call
-	for _, r := range unit {
-		call := verify.Call{Request: r, Sources: [2]string{r.Script.Source, r.Script.Source}}
-		sources, versioned := code.versions[r.Script.Name]
-		if versioned {
-			call.Sources, code.called[r.Script.Name] = sources, true
-		}
-		switch name, missing := strings.ToLower(r.Args[0]), slices.Index(sources[:], ""); {
-		case r.IsScript() && r.Script.Name == "":
-			v.Skip(call, "neither the log nor --dir has the script's text")
-		case versioned && missing >= 0:
-			v.Skip(call, code.dirs[missing]+" has no script of this name")
-		case keepData && strings.HasPrefix(name, "flush"):
-			v.Skip(call, "--allow-data never flushes a server")
-		case name == "function": // LOAD, which must not replace the versions under test
-			source := r.Args[len(r.Args)-1]
-			same := func(lib project.File) bool { return lib.Name == project.LibraryName(source) }
-			if !slices.ContainsFunc(slices.Concat(code.libraries[:]...), same) {
-				r.Args = []string{"FUNCTION", "LOAD", "REPLACE", source}
-				calls = append(calls, call)
-			}
-		default:
-			calls = append(calls, call)
-		}
-	}
-	return v.Add(calls...)
-}
-
-// uncalled returns the code that has changed and was not run. A library counts as run if it mentions a function that was called.
-func (code *verifiedCode) uncalled(report *verify.Report) (names []string) {
-	for name, sources := range code.versions {
-		if sources[0] != sources[1] && sources[0] != "" && sources[1] != "" && !code.called[name] {
-			names = append(names, name)
-		}
-	}
-	for _, lib := range code.libraries[1] {
-		changed := slices.ContainsFunc(code.libraries[0], func(old project.File) bool { return old.Name == lib.Name && old.Source != lib.Source })
-		if changed && strings.Contains(lib.Source, "register_function") && !slices.ContainsFunc(report.Rows, func(row *verify.Row) bool {
-			return row.Function && strings.Contains(lib.Source, strings.TrimPrefix(row.Name, "FCALL "))
-		}) {
-			names = append(names, lib.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// progressLines shows progress where a line cannot be redrawn, as in CI.
-func progressLines(w io.Writer) func(step string, done, total int) {
-	last := time.Now()
-	return func(step string, done, total int) {
-		if time.Since(last) >= 10*time.Second {
-			last = time.Now()
-			fmt.Fprintf(w, "%s: %d/%d\n", step, done, total)
-		}
-	}
-}
-
-// progressReader reports how much of a file has been read.
-type progressReader struct {
-	file       *os.File
-	read, size int
-	show       func(step string, done, total int)
-}
-
-func newProgressReader(f *os.File, show func(string, int, int)) *progressReader {
-	r := &progressReader{file: f, show: show}
-	if info, err := f.Stat(); err == nil {
-		r.size = int(info.Size())
-	}
-	return r
-}
-
-func (r *progressReader) Read(p []byte) (int, error) {
-	n, err := r.file.Read(p)
-	r.read += n
-	r.show("replay, KB", r.read>>10, max(r.read, r.size)>>10)
-	return n, err
 }

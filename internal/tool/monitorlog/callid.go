@@ -2,10 +2,7 @@ package monitorlog
 
 // This file removes call ids. A server answers an id that it has seen from its cache, without running the script.
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 const repeatedID = "retry with the same call id"
 
@@ -20,20 +17,3 @@ func cutCallID(args []string) (digest string) {
 	}
 	return digest
 }
-
-// DropCallIDs removes the call ids, and the requests that repeat one. Call it before Identify.
-func (l *Log) DropCallIDs() {
-	seen := map[string]bool{}
-	l.requests = slices.DeleteFunc(l.requests, func(args []string) bool {
-		id := cutCallID(args)
-		retry := id != "" && seen[id]
-		if retry {
-			l.Skipped[repeatedID]++
-		}
-		seen[id] = true
-		return retry
-	})
-}
-
-// UnknownCalls returns the number of requests that Identify has dropped.
-func (l *Log) UnknownCalls() int { return l.Skipped[unknownScript] }

@@ -1,148 +1,164 @@
-// Package monitorlog turns the saved output of `redis-cli MONITOR` into a workload for the load generator.
+// Package monitorlog reads the saved output of `redis-cli MONITOR`, for `evald verify`, `evald bench` and `evald scripts dump`.
+// Survey reads a log once for its scripts. A Stream then returns its requests, in bounded memory.
 package monitorlog
 
 import (
-	"errors"
-	"fmt"
-	"io"
+	"cmp"
+	"hash/fnv"
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Why a command of the log is not replayed.
 const (
 	byScript       = "issued by scripts"
+	byServer       = "triggers and jobs"
 	administrative = "administrative"
 	ofConnection   = "connection, transaction or subscription"
-	blocking       = "blocking"
-	repeatedAsEval = "EVALSHA repeated as EVAL"
+	blocking       = "blocking, with nothing to pop"
+	repeatedAsEval = "EVALSHA that got NOSCRIPT"
 	incomplete     = "incomplete first or last line"
 	unknownScript  = "EVALSHA of an unknown script"
 )
 
-// Log is the part of a MONITOR log that can be replayed.
-type Log struct {
-	Skipped   map[string]int  // the other commands, by reason
-	Databases map[string]bool // that the requests have used
+// What MONITOR shows in place of a client's address.
+const (
+	ScriptClient   = "lua"
+	CallbackClient = "callback:0"
+)
 
-	requests [][]string
-	texts    map[string]string // of the scripts that the log has, by SHA1
-	previous map[string]int    // by client: the index of its last request, if that is an EVALSHA
+// Key is a key in a database.
+type Key struct {
+	DB   int
+	Name string
+}
+
+// Request is a line of a log. ParseLine sets the fields up to Client, and a Stream the others.
+type Request struct {
+	Line, DB int
+	Micros   int64    // Unix time
+	Args     []string // from a Stream, without a call id
+	Client   string
+	Script   Script // of EVAL and EVALSHA; zero if its text is unknown
+	Touched  []Key  // by the commands that it issued when it was recorded
+	Issued   *Trace // those commands; nil unless it calls a script or function, and the log has such lines
+	// WaitsUntil is when a blocking pop gives up, in Unix microseconds, and 0 for other commands. MONITOR shows a pop when it begins to wait.
+	WaitsUntil int64
+
+	sha    string
+	size   int
+	issued bool   // commands, so it did run
+	skip   string // why it is not replayed, unless it did run
 }
 
 // entry matches the beginning of `1339518083.107412 [0 127.0.0.1:60866] "GET" "k"`. An IPv6 address has brackets of its own.
 var entry = regexp.MustCompile(`^\+?\d+\.\d+ \[(\d+) (.*?)\] "`)
 
-// Read reads a log. commands tells which of them are administrative or block. An error names its line.
-func Read(r io.Reader, commands *command.Table) (*Log, error) {
-	l := &Log{Skipped: map[string]int{}, Databases: map[string]bool{}, texts: map[string]string{}, previous: map[string]int{}}
-	var malformed error // it is tolerated in the first and the last line, which tail or Ctrl-C may have cut
-	lines := textfile.NewLines(r)
-	for number := 1; ; number++ {
-		line, err := lines.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return nil, err
-		}
-		if line = strings.TrimSpace(line); line == "" || strings.TrimPrefix(line, "+") == "OK" {
-			continue
-		}
-		isEntry := l.add(line, commands)
-		if malformed != nil && (number > 2 || !isEntry) {
-			return nil, malformed
-		} else if malformed != nil {
-			l.Skipped[incomplete]++
-		}
-		if malformed = nil; !isEntry {
-			malformed = fmt.Errorf("line %d is not from MONITOR: %.60q", number, line)
-		}
-	}
-	if malformed != nil && len(l.requests) == 0 {
-		return nil, malformed
-	} else if malformed != nil {
-		l.Skipped[incomplete]++
-	}
-	l.requests = slices.DeleteFunc(l.requests, func(args []string) bool { return args == nil })
-	return l, nil
-}
-
-// add reports whether the line is an entry.
-func (l *Log) add(line string, commands *command.Table) bool {
-	m := entry.FindStringSubmatch(line)
+// ParseLine returns nil for a line that is not from MONITOR.
+func ParseLine(line string) *Request {
+	m := entry.FindStringSubmatch(line[:min(len(line), 256)])
 	if m == nil {
-		return false
+		return nil
 	}
 	args, err := reply.Words(line[len(m[0])-1:])
-	if err != nil {
-		return false
+	seconds, timeErr := strconv.ParseFloat(line[:strings.IndexByte(line, ' ')], 64)
+	db, dbErr := strconv.Atoi(m[1])
+	if cmp.Or(err, timeErr, dbErr) != nil || seconds > math.MaxInt64/1e9 {
+		return nil
 	}
-	db, client, name := m[1], m[2], strings.ToLower(args[0])
-	if client == "lua" {
-		l.Skipped[byScript]++
-		return true
-	}
-	if name == "script" && len(args) == 3 && strings.EqualFold(args[1], "load") {
-		l.texts[sha1Of(args[2])] = args[2]
-	}
-	if reason := skipReason(name, args, commands); reason != "" {
-		l.Skipped[reason]++
-		return true
-	}
-	last, afterEvalsha := l.previous[client]
-	delete(l.previous, client)
-	switch {
-	case len(args) < 3:
-	case isEvalsha(name):
-		l.previous[client] = len(l.requests)
-	case isEval(name):
-		sha := sha1Of(args[1])
-		if l.texts[sha] == "" {
-			l.texts[sha] = args[1]
-		}
-		args[1] = l.texts[sha] // one copy
-		if afterEvalsha && strings.EqualFold(l.requests[last][1], sha) && slices.Equal(l.requests[last][2:], args[2:]) {
-			l.requests[last] = nil // it got NOSCRIPT
-			l.Skipped[repeatedAsEval]++
-		}
-	}
-	l.requests, l.Databases[db] = append(l.requests, args), true
-	return true
+	return &Request{DB: db, Micros: int64(math.Round(seconds * 1e6)), Args: args, Client: m[2], size: len(line)}
 }
+
+// Name returns the command in lower case.
+func (r *Request) Name() string { return strings.ToLower(r.Args[0]) }
+
+// IsScript reports whether the request is EVAL, EVALSHA or one of their read-only forms.
+func (r *Request) IsScript() bool {
+	return len(r.Args) >= 3 && (isEval(r.Name()) || isEvalsha(r.Name()))
+}
+
+// IsFunction reports whether the request is FCALL or FCALL_RO.
+func (r *Request) IsFunction() bool { return len(r.Args) >= 3 && strings.HasPrefix(r.Name(), "fcall") }
 
 func isEval(name string) bool    { return name == "eval" || name == "eval_ro" }
 func isEvalsha(name string) bool { return name == "evalsha" || name == "evalsha_ro" }
+
+// Keys returns the keys among the arguments.
+func (r *Request) Keys(commands *command.Table) (keys []Key) {
+	if r.IsScript() || r.IsFunction() {
+		n, _ := strconv.Atoi(r.Args[2])
+		for _, key := range r.Args[3:][:max(0, min(n, len(r.Args)-3))] {
+			keys = append(keys, Key{r.DB, key})
+		}
+		return keys
+	}
+	if spec, args := r.Spec(commands); spec != nil {
+		refs, _ := spec.KeyRefs(nil, args)
+		for _, ref := range refs {
+			keys = append(keys, Key{r.DB, r.Args[ref.Arg]})
+		}
+	}
+	return keys
+}
+
+// Spec returns the declaration of the command, or nil, and its arguments as package command takes them.
+func (r *Request) Spec(commands *command.Table) (*command.Spec, [][]byte) {
+	args := make([][]byte, len(r.Args))
+	for i, arg := range r.Args {
+		args[i] = []byte(arg)
+	}
+	spec, err := commands.Resolve(args)
+	if err != nil {
+		return nil, nil
+	}
+	return spec, args
+}
+
+// A Trace summarises the commands that one call has issued. It leaves out their arguments, which may depend on the time.
+type Trace struct {
+	Names []string // each once
+	hash  uint64
+	last  string
+}
+
+// Add appends a command. A replay answers TIME itself, and may need several attempts at an XADD.
+func (t *Trace) Add(name string) {
+	if name == "time" || name == "xadd" && t.last == name {
+		return
+	}
+	h := fnv.New64a()
+	h.Write([]byte(name))
+	t.hash, t.last = t.hash*1099511628211+h.Sum64(), name
+	if !slices.Contains(t.Names, name) {
+		t.Names = append(t.Names, name)
+	}
+}
+
+// Equal reports whether two calls have issued the same commands in the same order.
+func (t *Trace) Equal(other *Trace) bool { return t.hash == other.hash }
 
 // The commands that their flags do not give away.
 const (
 	administrativeCommands = " acl cluster command config debug flushall flushdb function info latency memory migrate module " +
 		"restore-asking script sentinel slowlog swapdb "
-	connectionCommands = " asking auth client discard echo exec hello multi ping quit readonly readwrite reset select unwatch watch "
+	connectionCommands = " asking auth client discard echo exec hello multi ping quit readonly readwrite reset select unwatch " +
+		"wait waitaof watch "
 )
 
 // skipReason returns why a client's command is not replayed, or "".
-func skipReason(name string, args []string, commands *command.Table) string {
-	var flags command.Flags
-	if spec := commands.Lookup([]byte(name)); spec != nil {
-		flags = spec.Flags
-	}
-	waits := flags&command.Blocking != 0 || strings.HasPrefix(name, "wait")
-	if strings.HasPrefix(name, "xread") {
-		options := args[:max(0, slices.IndexFunc(args, func(arg string) bool { return strings.EqualFold(arg, "streams") }))]
-		waits = slices.ContainsFunc(options, func(arg string) bool { return strings.EqualFold(arg, "block") })
-	}
+func skipReason(name string, commands *command.Table) string {
+	spec := commands.Lookup([]byte(name))
 	switch {
 	case strings.Contains(connectionCommands, " "+name+" ") || strings.HasSuffix(name, "subscribe"):
 		return ofConnection
-	case strings.Contains(administrativeCommands, " "+name+" ") || flags&command.Admin != 0:
+	case strings.Contains(administrativeCommands, " "+name+" ") || spec != nil && spec.Flags&command.Admin != 0:
 		return administrative
-	case waits:
-		return blocking
 	}
 	return ""
 }

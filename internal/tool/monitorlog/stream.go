@@ -1,6 +1,6 @@
 package monitorlog
 
-// This file reads a log of any length in bounded memory. Unlike Read, it keeps transactions, databases and times.
+// This file reads a log of any length in bounded memory.
 
 import (
 	"cmp"
@@ -8,15 +8,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 const (
@@ -24,33 +20,8 @@ const (
 	lookaheadBytes = 8 << 20
 	maxTouched     = 64 // keys that are kept of the commands that one script call issued
 	generationSize = 16 << 20
+	maxPreamble    = 100 // lines before the first command, such as warnings of nohup and redis-cli
 )
-
-// Key is a key in a database.
-type Key struct {
-	DB   int
-	Name string
-}
-
-// Request is a command that a client sent.
-type Request struct {
-	Line, DB int
-	Micros   int64    // Unix time
-	Args     []string // without a call id
-	Script   Script   // of EVAL and EVALSHA; zero if its text is unknown
-	Touched  []Key    // by the commands that it issued when it was recorded
-
-	client, sha string
-	size        int
-	issued      bool   // commands, so it did run
-	skip        string // why it is not replayed, unless it did run
-}
-
-// IsScript reports whether the request is EVAL, EVALSHA or one of their read-only forms.
-func (r *Request) IsScript() bool {
-	name := strings.ToLower(r.Args[0])
-	return len(r.Args) >= 3 && (isEval(name) || isEvalsha(name))
-}
 
 // recent is a map that forgets what has not been used for two generations.
 type recent[V any] struct {
@@ -88,27 +59,24 @@ type Stream struct {
 	ended     bool  // all lines have been read
 	malformed error // of the previous line
 
-	known map[string]Script // by SHA1
-	names map[luasource.Fingerprint]string
-	texts recent[Script]
-	ids   recent[bool]
+	contents *Contents
+	learned  func(sha, text string) // may be nil
+	texts    recent[Script]
+	ids      recent[bool]
+	cached   recent[bool]          // the scripts that the server is known to have had, by SHA1
+	silent   map[string][]*Request // by SHA1: the calls in queue of other scripts, which may have got NOSCRIPT
 
 	queue    [][]*Request
 	queued   int                   // bytes
 	open     map[string][]*Request // transactions, by client
 	previous map[string]*Request   // each client's last request in queue
-	last     *Request              // the one to which lines of scripts belong
+	last     *Request              // the call to which lines of scripts belong
 }
 
-// NewStream reads a log whose scripts are in the log itself or among known.
-func NewStream(r io.Reader, commands *command.Table, known []Script) *Stream {
-	s := &Stream{Skipped: map[string]int{}, nextLine: textfile.NewLines(r).Next, commands: commands,
-		names: map[luasource.Fingerprint]string{}, open: map[string][]*Request{}, previous: map[string]*Request{}}
-	s.known, _ = new(Log).Identify(known)
-	for _, script := range slices.Backward(known) {
-		s.names[luasource.FingerprintOf(script.Source)] = script.Name
-	}
-	return s
+// Stream reads the log from its start.
+func (c *Contents) Stream(r io.Reader) *Stream {
+	return &Stream{Skipped: map[string]int{}, nextLine: textfile.NewLines(r).Next, commands: c.commands, contents: c,
+		open: map[string][]*Request{}, previous: map[string]*Request{}, silent: map[string][]*Request{}}
 }
 
 // Next returns the next unit, or io.EOF.
@@ -134,8 +102,13 @@ func (s *Stream) Next() ([]*Request, error) {
 // release completes a request that leaves the queue, and reports whether it is skipped.
 func (s *Stream) release(r *Request) bool {
 	s.queued -= r.size
-	if s.previous[r.client] == r {
-		delete(s.previous, r.client)
+	if s.previous[r.Client] == r {
+		delete(s.previous, r.Client)
+	}
+	if list := s.silent[r.sha]; len(list) > 1 && list[0] == r {
+		s.silent[r.sha] = list[1:]
+	} else if len(list) == 1 && list[0] == r {
+		delete(s.silent, r.sha)
 	}
 	if r.skip != "" && !r.issued {
 		s.Skipped[r.skip]++
@@ -150,7 +123,7 @@ func (s *Stream) release(r *Request) bool {
 func (s *Stream) lookup(sha string) Script {
 	script, ok := s.texts.get(sha)
 	if !ok {
-		return s.known[sha]
+		return s.contents.scripts[sha]
 	}
 	s.texts.put(sha, script, len(script.Source))
 	return script
@@ -160,13 +133,25 @@ func (s *Stream) lookup(sha string) Script {
 func (s *Stream) learn(text string) (sha string, script Script) {
 	sha = sha1Of(text)
 	if script = s.lookup(sha); script.Name == "" {
-		script = Script{cmp.Or(s.names[luasource.FingerprintOf(text)], luasource.HeadingOf(text).Name, sha[:8]), text}
+		script = Script{s.contents.nameOf(sha, text), text}
 		s.texts.put(sha, script, len(text))
 	}
+	if s.learned != nil {
+		s.learned(sha, text)
+	}
+	for _, r := range s.silent[sha] { // a pool may load the script through another connection
+		r.skip = repeatedAsEval
+	}
+	s.noteCached(sha)
 	return sha, script
 }
 
-// readLine tolerates a malformed first or last line, as Read does.
+func (s *Stream) noteCached(sha string) {
+	s.cached.put(sha, true, 0)
+	delete(s.silent, sha)
+}
+
+// readLine tolerates other text before the first command, and a last line that Ctrl-C may have cut.
 func (s *Stream) readLine() error {
 	line, err := s.nextLine()
 	if errors.Is(err, io.EOF) {
@@ -185,13 +170,13 @@ func (s *Stream) readLine() error {
 	if line = strings.TrimSpace(line); line == "" || strings.TrimPrefix(line, "+") == "OK" {
 		return nil
 	}
-	r := parseRequest(line)
-	if s.malformed != nil && (s.line > 2 || r == nil) {
+	r := ParseLine(line)
+	if s.malformed != nil && (s.started || s.line > maxPreamble) {
 		return s.malformed
 	}
 	if r == nil {
 		s.Skipped[incomplete]++
-		s.malformed = fmt.Errorf("line %d is not from MONITOR: %.60q", s.line, line)
+		s.malformed = cmp.Or(s.malformed, fmt.Errorf("line %d is not from MONITOR: %.60q", s.line, line))
 		return nil
 	}
 	r.Line, s.started, s.malformed = s.line, true, nil
@@ -199,49 +184,41 @@ func (s *Stream) readLine() error {
 	return nil
 }
 
-func parseRequest(line string) *Request {
-	m := entry.FindStringSubmatch(line[:min(len(line), 256)])
-	if m == nil {
-		return nil
-	}
-	args, err := reply.Words(line[len(m[0])-1:])
-	seconds, timeErr := strconv.ParseFloat(line[:strings.IndexByte(line, ' ')], 64)
-	db, dbErr := strconv.Atoi(m[1])
-	if cmp.Or(err, timeErr, dbErr) != nil || seconds > math.MaxInt64/1e9 {
-		return nil
-	}
-	return &Request{DB: db, Micros: int64(math.Round(seconds * 1e6)), Args: args, client: m[2], size: len(line)}
-}
-
 func (s *Stream) add(r *Request) {
-	if r.client == "lua" {
+	switch r.Client {
+	case ScriptClient:
 		s.addIssued(r)
 		return
+	case CallbackClient:
+		s.Skipped[byServer]++
+		s.last = nil
+		return
 	}
-	name, before := strings.ToLower(r.Args[0]), s.previous[r.client]
-	if len(r.Args) > 2 && (name == "script" || name == "function") {
+	s.last = nil
+	name, before := r.Name(), s.previous[r.Client]
+	if len(r.Args) > 2 && name == "function" || len(r.Args) > 1 && name == "script" {
 		name += " " + strings.ToLower(r.Args[1])
 	}
-	afterEvalsha := before != nil && before.IsScript() && isEvalsha(strings.ToLower(before.Args[0]))
-	reason := skipReason(strings.ToLower(r.Args[0]), r.Args, s.commands)
+	afterEvalsha := before != nil && before.IsScript() && isEvalsha(before.Name())
+	reason := skipReason(r.Name(), s.commands)
 	switch name {
 	case "multi", "exec", "discard", "reset":
-		s.enqueue(s.open[r.client])
-		delete(s.open, r.client)
+		s.enqueue(s.open[r.Client])
+		delete(s.open, r.Client)
 		if name == "multi" {
-			s.open[r.client] = nil
+			s.open[r.Client] = nil
 		}
 		return
 	case "script load":
-		if sha, _ := s.learn(r.Args[2]); afterEvalsha && before.sha == sha {
+		if sha, _ := s.learn(r.Args[len(r.Args)-1]); afterEvalsha && before.sha == sha {
 			before.skip = repeatedAsEval
 		}
 	case "flushall", "flushdb", "swapdb", "function load":
 		reason = ""
-	case "wait", "waitaof":
-		reason = ofConnection
+	case "script flush":
+		s.cached = recent[bool]{}
 	}
-	if reason != "" && reason != blocking {
+	if reason != "" {
 		s.Skipped[reason]++
 		return
 	}
@@ -253,16 +230,25 @@ func (s *Stream) add(r *Request) {
 	}
 	if r.IsScript() && isEvalsha(name) {
 		r.sha = strings.ToLower(r.Args[1])
+		if _, cached := s.cached.get(r.sha); !cached && s.contents.Traced {
+			s.silent[r.sha] = append(s.silent[r.sha], r)
+		}
 	} else if r.IsScript() {
 		r.sha, r.Script = s.learn(r.Args[1])
 		if afterEvalsha && before.sha == r.sha && slices.Equal(before.Args[2:], r.Args[2:]) {
 			before.skip = repeatedAsEval
 		}
 	}
-	s.last, s.previous[r.client] = r, r
-	if unit, ok := s.open[r.client]; ok {
-		s.open[r.client] = append(unit, r)
+	if r.IsScript() || r.IsFunction() {
+		if s.last = r; s.contents.Traced {
+			r.Issued = new(Trace)
+		}
+	}
+	s.previous[r.Client] = r
+	if unit, ok := s.open[r.Client]; ok {
+		s.open[r.Client] = append(unit, r)
 	} else {
+		r.WaitsUntil = r.Deadline(s.commands)
 		s.enqueue([]*Request{r})
 	}
 }
@@ -272,7 +258,12 @@ func (s *Stream) addIssued(r *Request) {
 	if s.last == nil {
 		return
 	}
-	s.last.issued = true
+	if s.last.issued = true; s.last.sha != "" {
+		s.noteCached(s.last.sha)
+	}
+	if s.last.Issued != nil {
+		s.last.Issued.Add(r.Name())
+	}
 	for _, key := range r.Keys(s.commands) {
 		if len(s.last.Touched) < maxTouched && !slices.Contains(s.last.Touched, key) {
 			s.last.Touched = append(s.last.Touched, key)
@@ -287,26 +278,4 @@ func (s *Stream) enqueue(unit []*Request) {
 	if len(unit) > 0 {
 		s.queue = append(s.queue, unit)
 	}
-}
-
-// Keys returns the keys among the arguments.
-func (r *Request) Keys(commands *command.Table) (keys []Key) {
-	if name := strings.ToLower(r.Args[0]); r.IsScript() || len(r.Args) >= 3 && strings.HasPrefix(name, "fcall") {
-		n, _ := strconv.Atoi(r.Args[2])
-		for _, key := range r.Args[3:][:max(0, min(n, len(r.Args)-3))] {
-			keys = append(keys, Key{r.DB, key})
-		}
-		return keys
-	}
-	args := make([][]byte, len(r.Args))
-	for i, arg := range r.Args {
-		args[i] = []byte(arg)
-	}
-	if spec, err := commands.Resolve(args); err == nil {
-		refs, _ := spec.KeyRefs(nil, args)
-		for _, ref := range refs {
-			keys = append(keys, Key{r.DB, r.Args[ref.Arg]})
-		}
-	}
-	return keys
 }

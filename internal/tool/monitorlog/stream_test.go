@@ -8,7 +8,7 @@ import (
 )
 
 func TestStream(t *testing.T) {
-	s := NewStream(strings.NewReader(strings.ReplaceAll(`OK
+	s := open(t, strings.ReplaceAll(`OK
 1.0 [0 a:1] "evalsha" "SHA" "0"
 1.0 [2 b:1] "multi"
 1.0 [0 a:1] "eval" "return 1" "0"
@@ -18,7 +18,7 @@ func TestStream(t *testing.T) {
 1.0 [2 b:1] "exec"
 1.0 [2 c:1] "evalsha" "SHA@id" "0"
 1.0 [0 c:1] "evalsha" "unknown" "0"
-1.0 [0 c:1] "ge`, "SHA", sha1Of("return 1"))), table(), nil)
+1.0 [0 c:1] "ge`, "SHA", sha1Of("return 1")))
 	got := ""
 	unit, err := s.Next()
 	for ; err == nil; unit, err = s.Next() {
@@ -33,7 +33,7 @@ func TestStream(t *testing.T) {
 }
 
 func TestStreamReadsAheadLittle(t *testing.T) {
-	s := NewStream(strings.NewReader(strings.Repeat("1.0 [0 a:1] \"get\" \"k\"\n", 3*lookahead)), table(), nil)
+	s := open(t, strings.Repeat("1.0 [0 a:1] \"get\" \"k\"\n", 3*lookahead))
 	if _, err := s.Next(); err != nil || s.line > lookahead {
 		t.Errorf("read %d lines for the first unit: %v", s.line, err)
 	}

@@ -155,6 +155,8 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 		case k.expired(e):
 			expired++
 			return nil
+		case k.Adjust != nil:
+			k.Adjust(&e)
 		}
 		return t.key(e)
 	})

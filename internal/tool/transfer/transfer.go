@@ -43,6 +43,8 @@ type Import struct {
 	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
 	Now             int64  // Unix time of the target in ms, if its clock is not the real one
 
+	Adjust func(*RDBEntry) // if set, File passes it each key before it is written
+
 	CheckOnly  bool   // File stops after the first pass
 	SinglePass bool   // Copy omits the first pass
 	Resume     string // the file in which Copy keeps its progress; "" for none

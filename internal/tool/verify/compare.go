@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/engine/rdb"
@@ -15,28 +16,45 @@ import (
 	"github.com/evald/evald/internal/wire/reply"
 )
 
-// location matches the parts of an error that move when a script is edited.
-var location = regexp.MustCompile(` script: \S+, on @\S+$|@?user_(script|function):\d+: ?`)
+// location matches the parts of an error that move when a script is edited. A script may also return or store one that it has caught.
+var location = regexp.MustCompile(` script: \S+, on @.*$|@?user_(script|function):\d+: ?`)
+
+// longDouble matches the numbers that servers print differently: with 17 digits, or with as few as one of several algorithms finds.
+var longDouble = regexp.MustCompile(`^-?(\d(\.\d+)?e[-+]\d+|\d+\.\d+)$`)
+
+// quote prints a text, without what differs between equal runs.
+func (v *Verifier) quote(text string) string {
+	if strings.Contains(text, "user_") {
+		text = location.ReplaceAllString(text, "")
+	}
+	if len(text) < 32 && !v.VirtualTime && longDouble.MatchString(text) {
+		digits := len(strings.TrimLeft(strings.Replace(text, ".", "", 1), "-0"))
+		if f, err := strconv.ParseFloat(text, 64); err == nil && (digits == 16 || digits == 17 || strings.Contains(text, "e")) {
+			text = strconv.FormatFloat(f, 'f', -1, 64)
+		}
+	}
+	return reply.Quote(text)
+}
 
 // render prints a reply on one line. Replies are equal if these texts are.
-func render(v reply.Value) string {
+func (v *Verifier) render(r reply.Value) string {
 	switch {
-	case v.IsNull():
+	case r.IsNull():
 		return "(nil)"
-	case v.IsAggregate():
-		items := make([]string, len(v.Elems))
-		for i, e := range v.Elems {
-			items[i] = render(e)
+	case r.IsAggregate():
+		items := make([]string, len(r.Elems))
+		for i, e := range r.Elems {
+			items[i] = v.render(e)
 		}
 		return "[" + strings.Join(items, ", ") + "]"
-	case v.Kind == '-':
-		return "(error) " + reply.Quote(location.ReplaceAllString(v.Text, ""))
-	case v.Kind == '+':
-		return "(status) " + reply.Quote(v.Text)
-	case v.Kind == ':':
-		return v.Text
+	case r.Kind == '-':
+		return "(error) " + v.quote(r.Text)
+	case r.Kind == '+':
+		return "(status) " + v.quote(r.Text)
+	case r.Kind == ':':
+		return r.Text
 	}
-	return reply.Quote(v.Text)
+	return v.quote(r.Text)
 }
 
 // differ returns a Difference that shows two texts around the place where they part.
@@ -57,12 +75,6 @@ func shorten(text string, width int) string {
 		return text[:width] + "..."
 	}
 	return text
-}
-
-// expiring reports whether a key is gone on one side, and about to expire on the other.
-func (v *Verifier) expiring(s [2]snapshot, i int) bool {
-	soon := func(s snapshot) bool { return s.expiry(i) >= 0 && s.ttl(i) <= v.tolerance() }
-	return !v.VirtualTime && (s[0].expiry(i) == absent && soon(s[1]) || s[1].expiry(i) == absent && soon(s[0]))
 }
 
 // compareKey compares the i-th key of two snapshots. TTLs may differ by tolerance, in ms.
@@ -107,11 +119,11 @@ func (v *Verifier) describe(s snapshot, i int) (text string, expiries []int64) {
 	}
 	var items []string
 	for _, item := range value.Items {
-		items = append(items, reply.Quote(string(item)))
+		items = append(items, v.quote(string(item)))
 	}
 	switch {
 	case value.Kind == rdb.String && !strings.HasPrefix(string(value.String), "HYLL"):
-		return "string " + reply.Quote(string(value.String)), nil
+		return "string " + v.quote(string(value.String)), nil
 	case value.Kind == rdb.List:
 		text = "list "
 	case value.Kind == rdb.Set:
@@ -123,24 +135,17 @@ func (v *Verifier) describe(s snapshot, i int) (text string, expiries []int64) {
 			if m.Score == 0 {
 				m.Score = 0 // some encodings drop the sign of -0
 			}
-			items = append(items, fmt.Sprintf("%q: %v", m.Name, m.Score))
+			items = append(items, fmt.Sprint(v.quote(string(m.Name)), ": ", m.Score))
 		}
 		slices.Sort(items)
 	case value.Kind == rdb.Hash:
 		text = "hash "
 		slices.SortFunc(value.Fields, func(a, b rdb.Field) int { return slices.Compare(a.Name, b.Name) })
 		for _, f := range value.Fields {
-			items, expiries = append(items, fmt.Sprintf("%q: %q", f.Name, f.Value)), append(expiries, f.ExpireAt)
+			items, expiries = append(items, v.quote(string(f.Name))+": "+v.quote(string(f.Value))), append(expiries, f.ExpireAt)
 		}
 	case value.Kind == rdb.Stream:
-		text = "stream "
-		for it := value.Stream.Range(stream.ID{}, stream.MaxID, false); it.Next(); {
-			items = append(items, fmt.Sprint(it.ID()))
-			for it.NextPair() {
-				items = append(items, fmt.Sprintf("%q: %q", it.Name(), it.Value()))
-			}
-		}
-		fallthrough // for its groups
+		text, items = "stream ", v.describeStream(value.Stream)
 	default:
 		digest, err := migrate.Digest(v.Commands.Codecs(), payload)
 		if err != nil {
@@ -149,4 +154,28 @@ func (v *Verifier) describe(s snapshot, i int) (text string, expiries []int64) {
 		items = append(items, fmt.Sprintf("digest %x", digest))
 	}
 	return text + strings.Join(items, ", "), expiries
+}
+
+// describeStream leaves out the times of deliveries, and the counts of entries read, which each version of Redis estimates differently.
+func (v *Verifier) describeStream(s *stream.Stream) (items []string) {
+	for it := s.Range(stream.ID{}, stream.MaxID, false); it.Next(); {
+		items = append(items, fmt.Sprint(it.ID()))
+		for it.NextPair() {
+			items = append(items, v.quote(string(it.Name()))+": "+v.quote(string(it.Value())))
+		}
+	}
+	items = append(items, fmt.Sprintf("%+v", s.Meta()))
+	for _, g := range s.Groups() {
+		items = append(items, fmt.Sprintf("group %q at %v", g.Name, g.LastID))
+		for _, c := range g.Consumers() {
+			items = append(items, fmt.Sprintf("consumer %q", c.Name))
+		}
+		var from stream.ID
+		for range g.PendingCount() {
+			p, _ := g.NextPending(from)
+			items = append(items, fmt.Sprintf("%v delivered %d times, to %q", p.ID, p.Count, p.Owner()))
+			from, _ = p.ID.Next()
+		}
+	}
+	return items
 }

@@ -18,6 +18,9 @@ import (
 const (
 	maxRows        = 1000
 	maxKeyExamples = 10
+	// A replay may miss a rare command by chance, since its clocks are not the recording's. It must not miss one that this many calls
+	// have issued, or a tenth of all calls.
+	commonCalls = 10
 )
 
 // What results depend on. tape.lua uses the same words.
@@ -46,6 +49,7 @@ type Row struct {
 	Name       string         `json:"name"`
 	Function   bool           `json:"function,omitempty"`
 	Calls      int            `json:"calls"`
+	Passed     int            `json:"passed"` // Equal and Depends
 	Equal      int            `json:"equal"`
 	Depends    map[string]int `json:"depends_on"`   // equal, given the same time, randomness or order
 	Raced      int            `json:"expiry_races"` // not compared: a key had expired on one side only
@@ -54,6 +58,15 @@ type Row struct {
 	Errors     int            `json:"errors"` // the same error on both sides
 	First      *Difference    `json:"first_difference,omitempty"`
 	SkipReason string         `json:"skip_reason,omitempty"`
+
+	Traced     int      `json:"traced"`                    // calls whose commands were compared with those in the log
+	Reproduced int      `json:"reproduced"`                // they were the same on at least one side
+	Missed     []string `json:"missed_commands,omitempty"` // that the log shows, and the replay never issued
+
+	recorded map[string]int // calls that have issued each command in the log
+	replayed map[string]bool
+	unproven bool // it has missed a common command
+	unheard  bool // it has published, and only one side has MONITOR
 }
 
 // Report is the result of a comparison.
@@ -66,6 +79,71 @@ type Report struct {
 	Tolerance     int64          `json:"ttl_tolerance_ms"`
 	NotReplayed   map[string]int `json:"not_replayed,omitempty"` // lines of the log, by reason
 	Uncalled      []string       `json:"changed_but_not_called,omitempty"`
+	Untested      []Untested     `json:"untested_changes,omitempty"` // including Uncalled
+	Unmonitored   []string       `json:"without_monitor,omitempty"`  // servers
+	Notes         []string       `json:"notes,omitempty"`
+	OtherGaps     []string       `json:"other_gaps,omitempty"`
+
+	// AllowUntested turns the lack of evidence from a gap into a warning.
+	AllowUntested bool `json:"-"`
+}
+
+// findEvidence completes the rows.
+func (r *Report) findEvidence() {
+	_, traced := r.reproduced()
+	for _, row := range r.Rows {
+		for _, name := range slices.Sorted(maps.Keys(row.recorded)) {
+			if n := row.recorded[name]; !row.replayed[name] {
+				row.Missed, row.unproven = append(row.Missed, strings.ToUpper(name)), row.unproven || n >= commonCalls || 10*n >= traced
+			}
+		}
+	}
+	for _, u := range r.Untested {
+		if !u.Called && !u.Partly {
+			r.Uncalled = append(r.Uncalled, u.Name)
+		}
+	}
+}
+
+func (r *Report) reproduced() (same, traced int) {
+	for _, row := range r.Rows {
+		same, traced = same+row.Reproduced, traced+row.Traced
+	}
+	return same, traced
+}
+
+// Reproduced says how much of the recording the replay has reproduced, or is "" if the log cannot tell.
+func (r *Report) Reproduced() string {
+	same, traced := r.reproduced()
+	if traced == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d script calls (%d%%) issued the commands that were recorded", same, traced, 100*same/traced)
+}
+
+// unproven lists where evidence is lacking, and the lesser cases.
+func (r *Report) unproven() (gaps, warnings []string) {
+	for _, u := range r.Untested {
+		gaps = append(gaps, u.String())
+	}
+	for _, row := range r.Rows {
+		text := fmt.Sprintf("%s: the log shows %s, which the replay never reached", row.Name, strings.Join(row.Missed, ", "))
+		if row.unproven {
+			gaps = append(gaps, text+": it needs the data of that time, which evald record saves")
+		} else if row.Missed != nil {
+			warnings = append(warnings, text)
+		}
+		if row.unheard {
+			gaps = append(gaps, row.Name+": its messages were not compared")
+		}
+	}
+	for _, name := range r.Unmonitored {
+		warnings = append(warnings, name+" refuses MONITOR or ECHO, so its messages and the code that it runs are unknown")
+	}
+	if gaps = append(gaps, r.OtherGaps...); r.AllowUntested {
+		return nil, append(gaps, warnings...)
+	}
+	return gaps, warnings
 }
 
 // row counts a call, and returns its row.
@@ -73,14 +151,15 @@ func (v *Verifier) row(c Call) *Row {
 	name := strings.ToUpper(c.Args[0])
 	if c.IsScript() {
 		name = cmp.Or(c.Script.Name, c.Args[1])
-	} else if c.isFunction() {
+	} else if c.IsFunction() {
 		name = "FCALL " + c.Args[1]
 	}
 	if v.rows[name] == nil && len(v.rows) >= maxRows {
 		name = "(all others)"
 	}
 	if v.rows[name] == nil {
-		v.rows[name] = &Row{Name: name, Function: c.isFunction(), Depends: map[string]int{}}
+		v.rows[name] = &Row{Name: name, Function: c.IsFunction(), Depends: map[string]int{},
+			recorded: map[string]int{}, replayed: map[string]bool{}}
 		v.report.Rows = append(v.report.Rows, v.rows[name])
 	}
 	v.rows[name].Calls++
@@ -88,7 +167,10 @@ func (v *Verifier) row(c Call) *Row {
 }
 
 // Skip counts a call that cannot be replayed, which makes the comparison incomplete.
-func (v *Verifier) Skip(c Call, reason string) { v.row(c).skip(c, reason) }
+func (v *Verifier) Skip(c Call, reason string) {
+	v.row(c).skip(c, reason)
+	v.sent([]Call{c})
+}
 
 func (r *Row) skip(c Call, reason string) {
 	r.Skipped++
@@ -128,10 +210,8 @@ func (r *Report) Gaps() (gaps []string) {
 			gaps = append(gaps, row.Name+": most calls met a key that had expired on one side only")
 		}
 	}
-	for _, name := range r.Uncalled {
-		gaps = append(gaps, name+" has changed, but the log never calls it")
-	}
-	return gaps
+	unproven, _ := r.unproven()
+	return append(gaps, unproven...)
 }
 
 // WriteDifferences prints the first difference of each row in the order of the log, and then those of the keys.
@@ -164,14 +244,18 @@ func (r *Report) WriteDifferences(w io.Writer) {
 func (r *Report) WriteText(w io.Writer) error {
 	r.WriteDifferences(w)
 	t, calls, different, raced := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), 0, 0, 0
-	fmt.Fprintln(t, "name\tcalls\tequal\ttime\trandom\torder\tinternal\texpiry\tskipped\tdifferent\terrors")
+	fmt.Fprintln(t, "name\tcalls\tequal\ttime\trandom\torder\tinternal\texpiry\tskipped\tdifferent\terrors\treproduced")
 	for _, row := range r.Rows {
 		fmt.Fprint(t, reply.Harmless(row.Name))
-		for _, n := range []int{row.Calls, row.Equal, row.Depends[byTime], row.Depends[byChance], row.Depends[byOrder],
+		for _, n := range []int{row.Calls, row.Passed, row.Depends[byTime], row.Depends[byChance], row.Depends[byOrder],
 			row.Depends[byInternals], row.Raced, row.Skipped, row.Different, row.Errors} {
 			fmt.Fprintf(t, "\t%d", n)
 		}
-		fmt.Fprintln(t)
+		if row.Traced > 0 {
+			fmt.Fprintf(t, "\t%d%%\n", 100*row.Reproduced/row.Traced)
+		} else {
+			fmt.Fprintln(t, "\t-")
+		}
 		calls, different, raced = calls+row.Calls-row.Skipped-row.Raced, different+row.Different, raced+row.Raced
 	}
 	fmt.Fprintln(t)
@@ -180,11 +264,18 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	for _, row := range r.Rows {
 		if row.Errors == row.Calls && row.Skipped == 0 {
-			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need the data of --rdb\n", reply.Harmless(row.Name))
+			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need the data that evald record saves\n", reply.Harmless(row.Name))
 		}
 	}
+	_, warnings := r.unproven()
+	for _, warning := range slices.Concat(r.Notes, warnings) {
+		fmt.Fprintln(t, "warning:", reply.Harmless(warning))
+	}
+	if text := r.Reproduced(); text != "" {
+		fmt.Fprintln(t, "reproduced:", text)
+	}
 	if raced > 0 {
-		fmt.Fprintf(t, "not compared: %d calls that met a key which had expired on one side only\n", raced)
+		fmt.Fprintf(t, "not compared: %d calls that met an expiry on one side only\n", raced)
 	}
 	for _, gap := range r.Gaps() {
 		fmt.Fprintln(t, "not verified:", reply.Harmless(gap))

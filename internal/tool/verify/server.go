@@ -37,6 +37,7 @@ type Server struct {
 	out      []byte
 	pending  int // requests in out
 	probeSHA string
+	monitor  *Server // nil if MONITOR is not available
 }
 
 // NewServer takes a connection that speaks RESP2. The caller closes it.

@@ -30,7 +30,10 @@ func (v *Verifier) addFlush(calls []Call, i int) error {
 			return err
 		}
 	}
-	return cmp.Or(v.add(calls[i:i+1]), v.Add(calls[i+1:]...))
+	if _, err := v.add(calls[i : i+1]); err != nil {
+		return err
+	}
+	return v.Add(calls[i+1:]...)
 }
 
 // owns reports whether a key is the replay's on both sides.

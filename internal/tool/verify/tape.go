@@ -21,13 +21,21 @@ const unpredictable = `time time
 xadd xadd
 seconds ttl expiretime httl hexpiretime
 millis pttl pexpiretime hpttl hpexpiretime
-pending xpending
+pending xpending xclaim xautoclaim xreadgroup
 pop spop
 random srandmember hrandfield zrandmember randomkey
 set smembers sinter sunion sdiff hkeys hvals keys
 pairs hgetall
 scan scan sscan hscan zscan
-internal memory object info xinfo dump`
+sort sort sort_ro
+internal memory object info xinfo dump dbsize`
+
+// conditional lists the commands whose options GT and LT compare a new TTL with one that has been running for a while.
+const conditional = "conditional expire pexpire expireat pexpireat hexpire hpexpire hexpireat hpexpireat"
+
+func comparesTTL(arg string) bool {
+	return strings.EqualFold(arg, "gt") || strings.EqualFold(arg, "lt")
+}
 
 // plainCommand runs a client's own command through the tape. unpack limits it to maxUnpack words.
 const (
@@ -35,23 +43,22 @@ const (
 	maxUnpack    = 4000
 )
 
-const maxCachedSources = 512
-
 type taper struct {
-	commands map[string]bool
-	mention  *regexp.Regexp
-	prelude  string
-	needed   map[string]bool // by source
+	kinds   map[string]string // by command
+	mention *regexp.Regexp    // matches the scripts that may use anything unpredictable
+	prelude string
 }
 
 func newTaper() *taper {
-	t := &taper{commands: map[string]bool{}, needed: map[string]bool{}}
-	var names, fields []string
-	for line := range strings.Lines(unpredictable) {
+	t := &taper{kinds: map[string]string{}}
+	names, fields := []string{"gt", "lt"}, []string(nil)
+	for line := range strings.Lines(unpredictable + "\n" + conditional) {
 		words := strings.Fields(line)
 		for _, name := range words[1:] {
-			t.commands[name] = true
-			names, fields = append(names, name), append(fields, fmt.Sprintf("%s=%q", name, words[0]))
+			t.kinds[name], fields = words[0], append(fields, fmt.Sprintf("%s=%q", name, words[0]))
+			if line != conditional {
+				names = append(names, name)
+			}
 		}
 	}
 	t.mention = regexp.MustCompile(`(?i)math\.random|call\(\s*[a-z_]|['"\[](` + strings.Join(names, "|") + `)['"\]]`)
@@ -60,42 +67,46 @@ func newTaper() *taper {
 	return t
 }
 
-// needs reports whether a call may use anything unpredictable. Other calls are sent as they are.
+// needs reports whether a command that is no script may give an unpredictable result. The others are sent as they are.
 func (t *taper) needs(c Call) bool {
-	if !c.IsScript() {
-		return t.commands[strings.ToLower(c.Args[0])] && len(c.Args) < maxUnpack
+	has := func(word string) bool {
+		return slices.ContainsFunc(c.Args, func(arg string) bool { return strings.EqualFold(arg, word) })
 	}
-	return slices.ContainsFunc(c.Sources[:], func(source string) bool {
-		if _, ok := t.needed[source]; !ok {
-			if len(t.needed) == maxCachedSources {
-				clear(t.needed)
-			}
-			t.needed[source] = t.mention.MatchString(source)
-		}
-		return t.needed[source]
-	})
+	switch kind := t.kinds[c.Name()]; {
+	case kind == "" || len(c.Args) >= maxUnpack:
+		return false
+	case kind == "conditional":
+		return slices.ContainsFunc(c.Args, comparesTTL)
+	}
+	return c.Name() != "xreadgroup" || has("claim")
 }
 
-// request returns what one side is sent for a call. now is what TIME returns, and tape is "" for the first side.
-func (t *taper) request(c Call, side int, now int64, tape string) []string {
-	args := c.Args
-	if c.IsScript() {
-		args = append([]string{strings.Replace(strings.ToLower(args[0]), "sha", "", 1), c.Sources[side]}, args[2:]...)
+// wrap returns a script that runs source with a tape. Its lines stay the same.
+func (t *taper) wrap(source string) string {
+	shebang := ""
+	if strings.HasPrefix(source, "#!") {
+		shebang, source, _ = strings.Cut(source, "\n")
+		shebang += "\n"
+	}
+	return shebang + "return (function(...) " + t.prelude + " end)(function(redis, server, ...) " + source + "\nend)"
+}
+
+// request returns what one side is sent for a call. tape is "" for the first side.
+func (t *taper) request(c Call, side int, tape string) []string {
+	args, readOnly := c.Args, strings.TrimPrefix(strings.TrimPrefix(c.Name(), "eval"), "sha")
+	switch {
+	case c.IsScript() && c.shas[side] != "":
+		args = append([]string{"evalsha" + readOnly, c.shas[side]}, args[2:]...)
+	case c.IsScript():
+		args = append([]string{"eval" + readOnly, c.texts[side]}, args[2:]...)
+	case c.taped:
+		args = append([]string{"eval", t.wrap(plainCommand), "0"}, args...)
 	}
 	if !c.taped {
 		return args
 	}
-	if !c.IsScript() {
-		args = append([]string{"eval", plainCommand, "0"}, args...)
-	}
-	shebang, body := "", args[1]
-	if strings.HasPrefix(body, "#!") {
-		shebang, body, _ = strings.Cut(body, "\n")
-		shebang += "\n"
-	}
-	args[1] = shebang + "return (function(...) " + t.prelude + " end)(function(redis, ...) " + body + "\nend)"
 	seed := uint32(c.Line) * 2654435761 >> 1 // neighbouring seeds give similar first numbers
-	return append(args, fmt.Sprint(seed), strconv.FormatInt(now, 10), strconv.FormatInt(max(1, c.Micros/1000), 10), tape)
+	return append(args, fmt.Sprint(seed), strconv.FormatInt(c.now, 10), strconv.FormatInt(max(1, c.Micros/1000), 10), tape)
 }
 
 // outcome is the result of a call on one side.
@@ -104,15 +115,18 @@ type outcome struct {
 	tape  string
 	cause string // why an input was replaced
 	gap   int64  // the largest difference, in ms, between a time that the call read and the one that replaced it
+	// margin is by how many ms the idle times of pending entries must be off to change the result, 1 after a tie in SORT, or else 0.
+	margin  int64
+	effects *effects // nil without MONITOR
 }
 
 func outcomeOf(c Call, v reply.Value) outcome {
-	if !c.taped || len(v.Elems) < 3 {
+	if !c.taped || len(v.Elems) < 4 {
 		return outcome{reply: v}
 	}
-	o := outcome{reply.Value{Kind: '$', Null: true}, v.Elems[0].Text, v.Elems[1].Text, integer(v.Elems[2])}
-	if len(v.Elems) > 3 {
-		o.reply = v.Elems[3]
+	o := outcome{reply.Value{Kind: '$', Null: true}, v.Elems[0].Text, v.Elems[1].Text, integer(v.Elems[2]), integer(v.Elems[3]), nil}
+	if len(v.Elems) > 4 {
+		o.reply = v.Elems[4]
 	}
 	if o.cause == "" && strings.Contains(c.Sources[0], "math.random") {
 		o.cause = byChance

@@ -9,7 +9,7 @@ local now = tonumber(table.remove(ARGV))
 math.randomseed(tonumber(table.remove(ARGV)))
 local replaying = input ~= ''
 local tape = replaying and cmsgpack.unpack(input) or {}
-local positions, cause, gap = {}, '', 0
+local positions, cause, gap, margin = {}, '', 0, 0
 local kinds = KINDS
 
 local function sorted(list, width)
@@ -32,22 +32,66 @@ local function near(own, other, unit)
   return true
 end
 
+-- Reports whether two replies about pending entries differ only in idle times. Those are the third of four fields.
+local function sameEntries(own, other)
+  if type(own) ~= 'table' or type(other) ~= 'table' or #own ~= #other then return own == other end
+  for i = 1, #own do
+    local idle = i == 3 and #own == 4 and type(own[3]) == 'number'
+    if not (idle and near(own[i], other[i], 1) or not idle and sameEntries(own[i], other[i])) then return false end
+  end
+  return true
+end
+
+-- Returns how close the idle time of any pending entry is to the minimum that a command asks for, in milliseconds from 1.
+local function idleMargin(name, ...)
+  local args, closest = {...}, nil
+  local keys, limit = {args[2]}, (name ~= 'xpending' or tostring(args[4]):upper() == 'IDLE') and args[5]
+  if name == 'xreadgroup' then
+    limit = nil
+    for i = 5, #args do
+      local word = tostring(args[i]):upper()
+      if word == 'CLAIM' then limit = args[i + 1] end
+      if word == 'STREAMS' then keys = {unpack(args, i + 1)} break end
+    end
+  end
+  limit = tonumber(limit) or 0
+  for _, key in ipairs(limit > 0 and keys or {}) do
+    for _, entry in ipairs(real.pcall('XPENDING', key, args[3], '-', '+', 1000)) do
+      closest = math.min(closest or math.huge, math.max(1, math.abs(entry[3] - limit)))
+    end
+  end
+  return closest
+end
+
+-- Reports whether SORT leaves elements in the order of a hash table: those of equal weight with BY and ALPHA.
+local function hasTies(_, key, ...)
+  local args, by, alpha = {...}, nil, false
+  for i, arg in ipairs(args) do
+    if tostring(arg):upper() == 'BY' then by = args[i + 1] end
+    alpha = alpha or tostring(arg):upper() == 'ALPHA'
+  end
+  if not (by and alpha) or real.pcall('TYPE', key).ok == 'list' then return false end
+  local weights = real.pcall('SORT_RO', key, 'BY', by, 'GET', by, 'ALPHA')
+  for i = 2, #weights do
+    if weights[i] == weights[i - 1] then return true end
+  end
+end
+
 -- Returns why two replies may differ, or nothing if they may not.
 local function explain(kind, own, other)
   local isList = type(own) == 'table'
   if type(own) ~= type(other) or isList and (own.err or other.err) then return end
   if kind == 'internal' then return 'server internals' end
+  if kind == 'conditional' then
+    gap = math.max(gap, 1)
+    return 'time'
+  end
   if isList and (#own ~= #other or #own == 0) then return end
   if kind == 'seconds' or kind == 'millis' then return near(own, other, kind == 'seconds' and 1000 or 1) and 'time' end
   if kind == 'random' then return 'randomness' end
   if kind == 'first page' and own[1] == '0' and other[1] == '0' then return sorted(own[2], 1) == sorted(other[2], 1) and 'order' end
   if kind == 'first page' or kind == 'scan' then return 'order' end
-  if kind == 'pending' and type(own[1]) == 'table' then
-    for i, entry in ipairs(own) do
-      if entry[4] ~= other[i][4] then return end
-    end
-    return near(own, other, 1) and 'time'
-  end
+  if kind == 'pending' then return sameEntries(own, other) and 'time' end
   local width = kind == 'pairs' and 2 or kind == 'set' and 1
   return width and sorted(own, width) == sorted(other, width) and 'order'
 end
@@ -86,6 +130,7 @@ local function intercept(call)
   return function(...)
     local name = tostring((...)):lower()
     local kind = kinds[name]
+    if kind == 'conditional' and not table.concat({select(4, ...)}, ' '):upper():find('[GL]T') then kind = nil end
     if not kind then return call(...) end
     if kind == 'xadd' then return xadd(call, ...) end
     if kind == 'time' then
@@ -103,6 +148,8 @@ local function intercept(call)
       cause = 'randomness'
       return other
     end
+    local closest = recorded and (kind == 'pending' and idleMargin(name, ...) or kind == 'sort' and hasTies(...) and 1)
+    if closest then margin = math.min(closest, margin > 0 and margin or closest) end
     local own = call(...)
     if kind == 'scan' and tostring(({...})[name == 'scan' and 2 or 3]) == '0' then kind = 'first page' end
     local packed = cmsgpack.pack(own)
@@ -115,5 +162,5 @@ local function intercept(call)
 end
 
 local proxy = setmetatable({call = intercept(real.call), pcall = intercept(real.pcall)}, {__index = real})
-local result = script(proxy)
-return {replaying and '' or cmsgpack.pack(tape), cause, gap, result}
+local result = script(proxy, rawget(_G, 'server') and proxy)
+return {replaying and '' or cmsgpack.pack(tape), cause, gap, margin, result}

@@ -2,13 +2,16 @@
 //
 // A script that uses time, randomness or an unspecified order is not excused. It gets the same inputs on both sides (tape.lua), and its
 // results must then be equal. Each unit runs in a transaction between two probes of its keys, which ties a difference to its call.
+// A pass needs evidence, so MONITOR shows what each call has done (trace.go), and changed code reports that it runs (versions.go).
 // The caller's goroutine does the work.
 package verify
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,11 +33,9 @@ type Call struct {
 	*monitorlog.Request
 	Sources [2]string // of a script, for each side
 
-	taped bool
-}
-
-func (c Call) isFunction() bool {
-	return len(c.Args) > 1 && strings.HasPrefix(strings.ToLower(c.Args[0]), "fcall")
+	*script        // texts only for a script
+	now      int64 // what TIME returns, in Unix microseconds
+	repeated bool  // another attempt of a blocking pop
 }
 
 // unit is a single call or a transaction, with its results on each side.
@@ -52,7 +53,10 @@ type Options struct {
 	Commands *command.Table
 	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
 	VirtualTime bool
+	KeepData    bool // the servers must not be flushed
 	Progress    func(step string, done, total int)
+	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
+	Waits       func()     // set with Sent; is called for each blocking pop, which Sent only gets when it is served
 }
 
 // Verifier is a comparison in progress.
@@ -62,7 +66,17 @@ type Verifier struct {
 	rows   map[string]*Row
 	taper  *taper
 	batch  []*unit
-	now    int64 // Unix time in microseconds
+	now    int64 // of the last call, in Unix microseconds
+	shift  int64 // from the log's times to what TIME returns on real clocks
+
+	waiting []*unit // blocking pops, the oldest first
+
+	token    string // begins the markers in MONITOR
+	scripts  map[any]*script
+	changes  map[Versions]*change
+	pieces   int          // of all changes
+	ran      map[int]bool // by the number of the piece
+	replaced [2][]string  // the sources of the libraries that are loaded with instrumentation
 
 	minLag, maxLag int64                   // of the second server's clock at the same call, in ms
 	diverged       map[monitorlog.Key]bool // their difference has been reported
@@ -71,7 +85,8 @@ type Verifier struct {
 
 // New prepares the servers.
 func New(o Options) (*Verifier, error) {
-	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(),
+	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(), token: "evald:" + rand.Text()[:8] + ":",
+		scripts: map[any]*script{}, changes: map[Versions]*change{}, ran: map[int]bool{}, shift: math.MinInt64,
 		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}}
 	for side, s := range o.Servers {
 		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
@@ -96,39 +111,38 @@ func (v *Verifier) tolerance() int64 {
 	return v.maxLag - v.minLag + rounding
 }
 
-// Add replays a single call or a transaction, now or with the next ones.
-func (v *Verifier) Add(calls ...Call) error {
-	if i := slices.IndexFunc(calls, Call.isFlush); i >= 0 && v.Shared != [2]*Shared{} {
-		return v.addFlush(calls, i)
-	}
-	return v.add(calls)
-}
-
-func (v *Verifier) add(calls []Call) error {
-	if len(calls) == 0 {
-		return nil
-	}
+// add appends a unit to the batch.
+func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 	later := v.VirtualTime && calls[0].Micros/1000 > v.now/1000
 	if later || len(v.batch) == batchUnits {
 		if err := v.flush(); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if later {
 		v.now = calls[0].Micros
 		if err := v.OnBoth("DEBUG", "CLOCK", strconv.FormatInt(v.now, 10)); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	u := &unit{calls: calls}
 	for i, c := range calls {
-		calls[i].taped = v.taper.needs(c)
-		u.keys = append(append(u.keys, c.Keys(v.Commands)...), c.Touched...)
+		if c.now = max(v.now, c.Micros); !v.VirtualTime { // time passes as it did in the log, but is never behind the servers' clocks
+			v.shift = max(v.shift, time.Now().UnixMicro()-c.Micros)
+			v.now = max(v.now+1, c.Micros+v.shift)
+			c.now = v.now
+		}
+		if c.script = (&script{taped: v.taper.needs(c), recorded: true}); c.IsScript() {
+			if c.script, err = v.prepare(c); err != nil {
+				return nil, err
+			}
+		}
+		calls[i], u.keys = c, append(append(u.keys, c.Keys(v.Commands)...), c.Touched...)
 	}
 	slices.SortFunc(u.keys, func(a, b monitorlog.Key) int { return cmp.Or(a.DB-b.DB, strings.Compare(a.Name, b.Name)) })
 	u.keys = slices.Compact(u.keys)
 	v.batch = append(v.batch, u)
-	return nil
+	return u, nil
 }
 
 // OnBoth runs a command that must succeed on both servers, after the calls so far.
@@ -146,9 +160,6 @@ func (v *Verifier) flush() error {
 	if len(v.batch) == 0 {
 		return nil
 	}
-	if !v.VirtualTime {
-		v.now = max(v.now+batchUnits, time.Now().UnixMicro())
-	}
 	for side := range v.Servers {
 		if err := v.run(side); err != nil {
 			return err
@@ -158,30 +169,30 @@ func (v *Verifier) flush() error {
 		v.judge(u)
 	}
 	v.batch = nil
-	return v.dropRaced()
+	return v.repairRaced()
 }
 
 // run runs the batch on one side.
 func (v *Verifier) run(side int) error {
-	s, ends := v.Servers[side], []int{-1}
-	for n, u := range v.batch {
+	s, ends, calls := v.Servers[side], []int{-1}, 0
+	for _, u := range v.batch {
 		s.send("MULTI")
 		s.send(s.probe(u.keys, noValues)...)
 		for i, c := range u.calls {
-			now, tape := v.now+int64(n), ""
-			if v.VirtualTime {
-				now = max(v.now, c.Micros)
-			}
+			tape := ""
 			if side == 1 {
 				tape = u.outcomes[0][i].tape
 			}
+			v.mark(s, strconv.Itoa(calls))
+			calls++
 			s.send("SELECT", strconv.Itoa(c.DB))
 			if v.Shared[side] != nil && c.isFlush() {
 				s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
 			} else {
-				s.send(v.taper.request(c, side, now, tape)...)
+				s.send(v.taper.request(c, side, tape)...)
 			}
 		}
+		v.mark(s, endOfCalls)
 		s.send(s.probe(u.keys, smallValues)...)
 		ends = append(ends, s.send("EXEC"))
 	}
@@ -189,9 +200,16 @@ func (v *Verifier) run(side int) error {
 	if err != nil {
 		return err
 	}
+	shown, err := v.readEffects(s, calls)
+	if err != nil {
+		return err
+	}
 	for n, u := range v.batch {
 		if err := u.receive(side, replies[ends[n]+1:ends[n+1]+1]); err != nil {
 			return fmt.Errorf("line %d on %s: %w", u.calls[0].Line, s.Name, err)
+		}
+		for i := 0; i < len(u.calls) && shown != nil; i++ {
+			u.outcomes[side][i].effects, shown = &shown[0], shown[1:]
 		}
 	}
 	return nil
@@ -204,12 +222,12 @@ func (u *unit) receive(side int, replies []reply.Value) error {
 		return nil
 	}
 	results := replies[len(replies)-1].Elems
-	if len(results) != 2+2*len(u.calls) {
-		return fmt.Errorf("EXEC has %d replies, want %d", len(results), 2+2*len(u.calls))
+	if want := 3 + 3*len(u.calls); len(results) != want { // two probes, and a marker and SELECT before each call
+		return fmt.Errorf("EXEC has %d replies, want %d", len(results), want)
 	}
 	for i, result := range results {
-		if i > 0 && i%2 == 0 {
-			u.outcomes[side] = append(u.outcomes[side], outcomeOf(u.calls[i/2-1], result))
+		if i > 0 && i%3 == 0 {
+			u.outcomes[side] = append(u.outcomes[side], outcomeOf(u.calls[i/3-1], result))
 		} else if result.Kind == '-' {
 			return fmt.Errorf("read the call's keys: %s", result.Text)
 		}
@@ -227,13 +245,18 @@ func (v *Verifier) judge(u *unit) {
 	if ran {
 		v.minLag = min(v.minLag, u.before[1].now()-u.after[0].now())
 		v.maxLag = max(v.maxLag, u.after[1].now()-u.before[0].now())
-		if raced = v.metExpiry(u); !raced {
+		if raced = v.metRace(u); !raced {
 			ofKeys = v.compareKeys(u)
 		}
 	}
 	for i, c := range u.calls {
-		row, a, b := v.row(c), u.outcomes[0][i], u.outcomes[1][i]
-		first, second, d := render(a.reply), render(b.reply), ofKeys[i]
+		a, b := u.outcomes[0][i], u.outcomes[1][i]
+		first, second, d := v.render(a.reply), v.render(b.reply), ofKeys[i]
+		if c.repeated && (raced || first == second && d == nil) { // the first attempt was counted
+			continue
+		}
+		row := v.row(c)
+		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}))
 		if first != second {
 			d = differ("reply", first, second)
 		} else if d == nil && b.gap > v.tolerance() {
@@ -249,26 +272,15 @@ func (v *Verifier) judge(u *unit) {
 			row.skip(c, "both sides reply "+shorten(first, 200))
 		case b.cause != "":
 			row.Depends[b.cause]++
+			row.Passed++
 		default:
 			row.Equal++
+			row.Passed++
 		}
 		if a.reply.Kind == '-' && d == nil {
 			row.Errors++
 		}
 	}
-}
-
-// metExpiry reports whether a unit began with different data because a key had expired on one side only.
-func (v *Verifier) metExpiry(u *unit) (met bool) {
-	for i, key := range u.keys {
-		met = met || v.raced[key] || !v.diverged[key] && v.expiring(u.before, i)
-	}
-	if met {
-		for _, key := range u.keys {
-			v.raced[key] = true
-		}
-	}
-	return met
 }
 
 // compareKeys returns the differences that a unit has caused, by the index of the last call that used the key.
@@ -307,26 +319,6 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 	return found
 }
 
-// dropRaced deletes, on both sides, the keys that an expiry has made different. Later calls can then be compared again.
-// A key that the replay has not made stays, and so does its difference.
-func (v *Verifier) dropRaced() error {
-	defer clear(v.raced)
-	for key := range v.raced {
-		s, err := v.snapshots([]monitorlog.Key{key})
-		drop := err == nil && v.compareKey(key, s, 0, v.tolerance()) != nil
-		if drop {
-			drop, err = v.owns(key.Name)
-		}
-		if drop {
-			err = v.OnBoth("EVAL", "redis.call('SELECT', ARGV[1]) redis.call('DEL', KEYS[1])", "1", key.Name, strconv.Itoa(key.DB))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (v *Verifier) snapshots(keys []monitorlog.Key) (s [2]snapshot, _ error) {
 	for side, server := range v.Servers {
 		result, err := server.Do(server.probe(keys, allValues)...)
@@ -344,6 +336,13 @@ func (v *Verifier) snapshots(keys []monitorlog.Key) (s [2]snapshot, _ error) {
 func (v *Verifier) Finish() (*Report, error) {
 	if err := v.flush(); err != nil {
 		return nil, err
+	}
+	for _, s := range v.Servers {
+		if s.monitor == nil {
+			v.report.Unmonitored = append(v.report.Unmonitored, s.Name)
+		} else {
+			s.monitor.conn.Close()
+		}
 	}
 	for side, s := range v.Servers {
 		info, err := s.Info()
@@ -366,7 +365,8 @@ func (v *Verifier) Finish() (*Report, error) {
 			}
 		}
 	}
-	v.report.Tolerance = v.tolerance()
+	v.report.Tolerance, v.report.Untested = v.tolerance(), v.untested()
+	v.report.findEvidence()
 	slices.SortStableFunc(v.report.Rows, func(a, b *Row) int { return b.Calls - a.Calls })
 	return &v.report, nil
 }
@@ -385,7 +385,7 @@ func (v *Verifier) comparePage(side, db int, names []reply.Value) error {
 			continue
 		}
 		v.report.Keys++
-		if d := v.compareKey(key, s, i, v.tolerance()); d != nil {
+		if d := v.compareKey(key, s, i, v.tolerance()); d != nil && !v.fieldExpiring(s, i) {
 			v.report.DifferentKeys++
 			if !v.diverged[key] && len(v.report.KeyExamples) < maxKeyExamples {
 				v.report.KeyExamples = append(v.report.KeyExamples, d)

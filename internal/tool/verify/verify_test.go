@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -18,18 +19,28 @@ type pair struct {
 }
 
 func newPair(t *testing.T) *pair {
-	p, o := &pair{t: t}, Options{Commands: command.NewTable(command.Strings()), Progress: func(string, int, int) {}}
+	p, o := &pair{t: t}, Options{Commands: command.NewTable(command.Families()...), Progress: func(string, int, int) {}}
 	for side := range p.servers {
 		p.servers[side] = evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0)})
-		conn, err := p.servers[side].Dial(t.Context(), "", "")
-		p.check(err)
-		t.Cleanup(func() { conn.Close() })
-		o.Servers[side] = NewServer("server", conn)
+		o.Servers[side] = p.connect(func() (net.Conn, error) { return p.servers[side].Dial(t.Context(), "", "") })
 	}
 	v, err := New(o)
 	p.check(err)
 	p.Verifier = v
 	return p
+}
+
+func (p *pair) connect(dial func() (net.Conn, error)) *Server {
+	var conns [2]net.Conn
+	for i := range conns {
+		conn, err := dial()
+		p.check(err)
+		p.t.Cleanup(func() { conn.Close() })
+		conns[i] = conn
+	}
+	s := NewServer("server", conns[0])
+	p.check(s.Monitor(conns[1]))
+	return s
 }
 
 func (p *pair) check(err error) {
@@ -57,7 +68,8 @@ func (p *pair) finish() (*Report, string) {
 func TestUnpredictableInputsHideNothing(t *testing.T) {
 	const effects = " redis.call('SET', 'k', cjson.encode(x) .. 'value', 'PX', 5000) return {x, 'reply'}"
 	for input, cause := range map[string]string{
-		"redis.call('TIME')": byTime, "redis.call('PTTL', 'old') * 3": byTime, "redis.call('XADD', 's', 'MAXLEN', '~', 9, '*', 1, 2)": byTime,
+		"server.call('TIME')": byTime,
+		"redis.call('TIME')":  byTime, "redis.call('PTTL', 'old') * 3": byTime, "redis.call('XADD', 's', 'MAXLEN', '~', 9, '*', 1, 2)": byTime,
 		"math.random(1e9)": byChance, "redis.call('SPOP', 'set', 20)": byChance, "redis.call('SRANDMEMBER', 'set', -50)": byChance,
 		"redis.call('HGETALL', 'h')": byOrder, "redis.call('HSCAN', 'h', 0)": byOrder,
 	} {

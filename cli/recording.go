@@ -1,0 +1,168 @@
+package cli
+
+// This file opens what `evald verify` and `evald bench` replay: the directory of `evald record`, or a MONITOR log.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/internal/tool/monitorlog"
+	"github.com/evald/evald/internal/tool/record"
+	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/internal/tool/verify"
+	"github.com/evald/evald/project"
+)
+
+// maxSurveyed bounds the bytes of scripts that are remembered from the first pass over a log.
+const maxSurveyed = 64 << 20
+
+// recording is a log with its scripts, and with the versions of them that the flags choose.
+type recording struct {
+	*monitorlog.Contents
+	*verify.Code
+	file     *os.File
+	size     int64
+	snapshot string // path of an RDB file from the start of the log, or ""
+}
+
+// openRecording reads --monitor once. The caller closes its file.
+func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
+	r, path, dir := &recording{}, c.String("monitor"), c.String("dir")
+	var manifest record.Manifest
+	var dirs [2]*project.Project
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		if manifest, err = record.ReadManifest(path); err != nil {
+			return nil, err
+		}
+		if manifest.Snapshot {
+			r.snapshot = filepath.Join(path, record.SnapshotFile)
+		}
+		if scripts := filepath.Join(path, record.ScriptsDir); dir == "" && !missing(scripts) {
+			if dirs[1], err = a.readProject(scripts); err != nil {
+				return nil, err
+			}
+		}
+		path = filepath.Join(path, record.LogFile)
+	}
+	if dirs[0], err = a.readCode(c.String("against")); err != nil {
+		return nil, fmt.Errorf("--against: %w", err)
+	}
+	if dir != "" {
+		if dirs[1], err = a.readCode(dir); err != nil {
+			return nil, fmt.Errorf("--dir: %w", err)
+		}
+	}
+	if c.IsSet("against") && (dirs[0] == nil || dirs[1] == nil) {
+		return nil, errors.New("--against needs the directory of the old scripts, and --dir that of the new ones")
+	}
+	if r.file, r.size, err = openTwice(path); err != nil {
+		return nil, err
+	}
+	if r.Contents, err = monitorlog.Survey(io.NewSectionReader(r.file, 0, r.size), a.Commands(), maxSurveyed); err != nil {
+		err = fmt.Errorf("%s: %w", path, err)
+	} else if len(r.Databases) == 0 {
+		err = fmt.Errorf("%s has no command that can be replayed", path)
+	}
+	if err != nil {
+		r.file.Close()
+		return nil, err
+	}
+	if r.Code = verify.NewCode(r.Contents, dirs, manifest.Scripts); manifest.Format != 0 && !manifest.Exact {
+		r.Notes = append(r.Notes, manifest.Seam)
+	}
+	return r, nil
+}
+
+// openTwice returns a file that can be read again, with its present size. A pipe is copied to one.
+func openTwice(path string) (*os.File, int64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		return f, info.Size(), nil
+	}
+	defer f.Close()
+	spool, err := os.CreateTemp("", "evald-log-*")
+	if err != nil {
+		return nil, 0, err
+	}
+	os.Remove(spool.Name())
+	size, err := io.Copy(spool, f)
+	if err != nil {
+		spool.Close()
+	}
+	return spool, size, err
+}
+
+// readCode returns nil for "".
+func (a *App) readCode(dir string) (*project.Project, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	p, err := a.readProject(dir)
+	if err == nil && len(p.Scripts)+len(p.Libraries) == 0 {
+		err = fmt.Errorf("no script or library in %s", dir)
+	}
+	return p, err
+}
+
+// stream reads the log from its start, and reports how far it is.
+func (r *recording) stream(show func(step string, done, total int)) *monitorlog.Stream {
+	return r.Stream(&progressReader{io.NewSectionReader(r.file, 0, r.size), 0, show})
+}
+
+// loadSnapshot imports the snapshot into a server whose clock shows now. Each key gets the TTL that it had.
+func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import, now time.Time, oneDatabase bool) error {
+	o.Format, o.DB, o.Replace, o.Now, o.Out = a.RDB, allDatabases, true, r.Start/1000, io.Discard
+	o.Adjust = func(e *transfer.RDBEntry) {
+		if e.ExpireAt != 0 {
+			e.ExpireAt += now.UnixMilli() - r.Start/1000
+		}
+		if oneDatabase {
+			e.DB = 0 // for which the import sends no SELECT
+		}
+	}
+	if err := o.File(ctx, r.snapshot, nil); err != nil {
+		return fmt.Errorf("load the snapshot into %s: %w", o.To.Addr, cmp.Or(ctx.Err(), err))
+	}
+	return nil
+}
+
+// progressOutput is transferOutput, and also shows progress where a line cannot be redrawn, as in CI.
+func (a *App) progressOutput() (_ transfer.Output, erase func()) {
+	output, erase := a.transferOutput()
+	if last := time.Now(); !isTerminal(a.Err) {
+		output.Progress = func(step string, done, total int) {
+			if time.Since(last) >= 10*time.Second {
+				last = time.Now()
+				fmt.Fprintf(a.Err, "%s: %d/%d\n", step, done, total)
+			}
+		}
+	}
+	return output, erase
+}
+
+func noProgress(string, int, int) {}
+
+// progressReader reports how much of a file has been read.
+type progressReader struct {
+	file *io.SectionReader
+	read int
+	show func(step string, done, total int)
+}
+
+func (r *progressReader) Read(p []byte) (int, error) {
+	n, err := r.file.Read(p)
+	r.read += n
+	r.show("replay, KB", r.read>>10, int(r.file.Size()>>10))
+	return n, err
+}

@@ -1,0 +1,192 @@
+// Package record saves a snapshot of a running server and the traffic that follows it: it is `evald record`.
+//
+// MONITOR starts first, and fills a spool on a goroutine of its own. The snapshot is taken meanwhile (snapshot.go). Afterwards the
+// recorder finds the line of the spool at which that happened (seam.go), and keeps what follows.
+package record
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/tool/monitorlog"
+)
+
+const (
+	silence = time.Minute // after which a server that owes a reply counts as lost
+	// maxLead is what the spool may hold before the snapshot. Only the end of that is needed, so it then starts again.
+	maxLead = 1 << 30
+)
+
+// Options describe a recording.
+type Options struct {
+	Dial     func(context.Context) (net.Conn, error)
+	Dir      string // exists, and is empty
+	Duration time.Duration
+	MaxBytes int64 // of the log
+	Commands *command.Table
+	// Export copies the keys with SCAN, if the server sends no snapshot. Without it, none is taken.
+	Export   func(path string) error
+	Progress func(step string, done, total int)
+}
+
+// A Recording is traffic that has been captured. Close it after use.
+type Recording struct {
+	Options
+	Manifest
+
+	token   string // begins the markers that the recorder sends with ECHO
+	control net.Conn
+	client  *respclient.Client // on control
+	spool   *os.File
+	seam    seam
+	blocked map[string]string // the commands in which clients were waiting when MONITOR started, by address
+
+	monitor net.Conn
+	began   time.Time    // of the part that is kept
+	limit   atomic.Int64 // size of the spool at which it ends; 0 until the snapshot is taken
+	size    atomic.Int64
+	reached atomic.Bool // the spool has the marker that follows the snapshot
+	stop    atomic.Bool
+	timer   *time.Timer
+}
+
+// Capture records until a limit is reached or ctx ends. That is an error only before the snapshot is complete.
+func Capture(ctx context.Context, o Options) (_ *Recording, err error) {
+	r := &Recording{Options: o, Manifest: Manifest{Format: format}, token: "evald:record:" + rand.Text()[:8] + ":"}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	if r.spool, err = create(filepath.Join(o.Dir, LogFile+".part")); err != nil {
+		return nil, err
+	}
+	if r.control, err = o.Dial(ctx); err != nil {
+		return nil, err
+	}
+	r.client = respclient.New(r.control)
+	if r.monitor, err = o.Dial(ctx); err != nil {
+		return nil, err
+	}
+	control := r.control
+	keepOpen := context.AfterFunc(ctx, func() { control.Close(); r.monitor.Close() })
+	in := bufio.NewReaderSize(r.monitor, 1<<20)
+	if line, err := ask(r.monitor, in, "MONITOR"); err != nil || line != "+OK" {
+		return nil, fmt.Errorf("MONITOR: %w", cmp.Or(err, errors.New(strings.TrimPrefix(line, "-"))))
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- r.follow(in) }()
+	if err := r.takeSnapshot(ctx); err != nil || !keepOpen() {
+		r.monitor.Close()
+		<-ended
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	defer context.AfterFunc(ctx, r.end)()
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			o.Progress("traffic, s", int(time.Since(r.began).Seconds()), int(o.Duration.Seconds()))
+		case err := <-ended:
+			if lost := (net.Error)(nil); errors.As(err, &lost) && r.reached.Load() {
+				r.Lacks = append(r.Lacks, fmt.Sprintf("the end of the traffic: MONITOR stopped early (%v)", err))
+			} else if err != nil {
+				return nil, fmt.Errorf("MONITOR: %w", err)
+			}
+			return r, r.findSeam()
+		}
+	}
+}
+
+// begin starts the limits of time and size. The snapshot may still be on its way.
+func (r *Recording) begin() error {
+	r.began, r.timer = time.Now(), time.AfterFunc(r.Duration, r.end)
+	r.limit.Store(r.size.Load() + r.MaxBytes)
+	return r.mark(afterSnapshot)
+}
+
+// end makes follow return, also if the server is idle. Any goroutine may call it.
+func (r *Recording) end() {
+	if r.stop.Store(true); r.reached.Load() {
+		r.monitor.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+	} else {
+		r.monitor.SetReadDeadline(time.Now().Add(silence))
+	}
+}
+
+// follow fills the spool. It ends before a client's command, so that a script has all its lines.
+func (r *Recording) follow(in *bufio.Reader) error {
+	defer r.monitor.Close()
+	out := bufio.NewWriterSize(r.spool, 1<<20)
+	for {
+		line, err := in.ReadString('\n')
+		if err != nil && r.reached.Load() && r.stop.Load() {
+			return out.Flush()
+		} else if err != nil {
+			return cmp.Or(out.Flush(), error(&net.OpError{Op: "read", Net: "tcp", Err: respclient.RootCause(err)}))
+		}
+		line = strings.TrimSpace(strings.TrimPrefix(line, "+")) + "\n"
+		size, limit := r.size.Load()+int64(len(line)), r.limit.Load()
+		if r.reached.Load() && (size > limit || r.stop.Load()) && !strings.Contains(line[:min(len(line), 40)], " "+monitorlog.ScriptClient+"] ") {
+			return out.Flush()
+		}
+		if limit == 0 && size > maxLead {
+			out.Reset(r.spool)
+			if size, err = int64(len(line)), r.spool.Truncate(0); err != nil {
+				return err
+			}
+		}
+		if _, err := out.WriteString(line); err != nil {
+			return errors.New(err.Error()) // no error of the network
+		}
+		if r.size.Store(size); !r.reached.Load() && strings.Contains(line, r.token+afterSnapshot) {
+			if r.reached.Store(true); r.stop.Load() {
+				r.end()
+			}
+		}
+	}
+}
+
+// Close removes the spool.
+func (r *Recording) Close() {
+	for _, conn := range []net.Conn{r.control, r.monitor} {
+		if conn != nil {
+			conn.Close()
+		}
+	}
+	if r.timer != nil {
+		r.timer.Stop()
+	}
+	if r.spool != nil {
+		r.spool.Close()
+		os.Remove(r.spool.Name())
+	}
+}
+
+func create(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o600)
+}
+
+// ask sends a command, and returns the first line of its reply. Redis sends empty ones while it prepares a snapshot.
+func ask(conn net.Conn, in *bufio.Reader, args ...string) (line string, err error) {
+	defer conn.SetDeadline(time.Time{})
+	conn.SetDeadline(time.Now().Add(silence))
+	for _, err = conn.Write(respclient.AppendCommand(nil, args...)); err == nil && line == ""; line = strings.TrimSpace(line) {
+		conn.SetDeadline(time.Now().Add(silence))
+		line, err = in.ReadString('\n')
+	}
+	return line, err
+}
