@@ -37,28 +37,48 @@ func (s Script) Validate() error {
 	return err
 }
 
-const nameWords = 4
+// The most words of a comment, and the most commands, in a name.
+const nameWords, nameCommands = 6, 4
 
 var (
-	commandCall = regexp.MustCompile(`\b(?:redis|server)\.p?call\s*\(\s*['"]([a-z][\w.]{0,30})['"]`)
+	commandCall = regexp.MustCompile(`^(?:redis|server)\.p?call ([a-z][\w.]{0,30})$`)
 	word        = regexp.MustCompile(`[a-z0-9]{1,20}`)
-	notAPurpose = regexp.MustCompile(`keys\[|argv\[|copyright|licen[sc]e|:$`)
+	notAPurpose = regexp.MustCompile(`keys\[|argv\[|copyright|licen[sc]e|^(\S+\s+){0,2}\S*:$`) // the last is a label, such as "Input:"
+	filler      = regexp.MustCompile(`\b(an?|the)\s|(by doing )?the following|as follows|\bi\.e\..*|'s\b`)
+	looseEnd    = regexp.MustCompile(`(_(and|or|of|to|in|on|for|from|by|with|if|that|is|it|its))+$`)
 )
 
 // describe returns the first words of a script's comment, or else its first commands.
 func describe(source string) string {
 	purpose := strings.ToLower(luasource.HeadingOf(source).Purpose)
-	words := word.FindAllString(purpose, nameWords)
+	words := word.FindAllString(filler.ReplaceAllString(purpose, " "), nameWords)
 	if len(words) > 0 && !notAPurpose.MatchString(purpose) {
-		return strings.Join(words, "_")
+		return looseEnd.ReplaceAllString(strings.Join(words, "_"), "")
 	}
-	words = nil
-	for _, m := range commandCall.FindAllStringSubmatch(strings.ToLower(source), -1) {
-		if len(words) < nameWords && !slices.Contains(words, m[1]) {
-			words = append(words, m[1])
+	tree, err := syntax.Parse(source, "@user_script")
+	if err != nil {
+		return "script"
+	}
+	// Functions count last: they are often helpers that a loader has inserted into many scripts.
+	return cmp.Or(firstCommands(tree.Main.Body, false), firstCommands(tree.Main.Body, true), "script")
+}
+
+// firstCommands joins the first commands that code calls, also through an alias such as "local rcall = redis.call".
+func firstCommands(code []syntax.Stat, inFunctions bool) string {
+	var names []string
+	syntax.WalkAll(code, func(n syntax.Node) bool {
+		if call, ok := n.(*syntax.Call); ok && len(call.Args) > 0 {
+			if name, ok := call.Args[0].(*syntax.String); ok {
+				m := commandCall.FindStringSubmatch(syntax.Path(call.Func) + " " + strings.ToLower(name.Value))
+				if m != nil && len(names) < nameCommands && !slices.Contains(names, m[1]) {
+					names = append(names, m[1])
+				}
+			}
 		}
-	}
-	return cmp.Or(strings.Join(words, "_"), "script")
+		_, isFunction := n.(*syntax.Function)
+		return inFunctions || !isFunction
+	})
+	return strings.Join(names, "_")
 }
 
 // Paths returns the file names for a script, best first. They depend on nothing but the script. Those that end in its SHA1 make

@@ -41,3 +41,26 @@ func TestProjectReadsEveryScriptUnchanged(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribe(t *testing.T) {
+	const helper = "local rcall = redis.call\nlocal function find() return redis.pcall('LPOS', KEYS[1], 1) end\n"
+	for source, want := range map[string]string{
+		"--[[\n  Sends a mail to the owner by doing the following:\n  - one step\n]]": "sends_mail_to_owner",
+		"-- Moves an order from open to paid.":                                        "moves_order_from_open_to_paid",
+		"-- Moves an order from open to cancelled.":                                   "moves_order_from_open_to_cancelled",
+		"-- Renews the user's lease, i.e. its TTL":                                    "renews_user_lease",
+		"-- Counts all open orders of the day in a hash":                              "counts_all_open_orders_of_day",
+		"-- Counts open orders per day in a hash":                                     "counts_open_orders_per_day",
+
+		"-- Input parameters:\nreturn redis.call('GET', KEYS[1])":        "get",
+		helper + "if rcall('EXISTS', 'a') then rcall('DEL', find()) end": "exists_del",
+		helper + "return find()": "lpos",
+		"local n = 1 -- redis.call('DEL')\nreturn server.call('INCR', 'a')": "incr",
+		"#!lua\nredis.call('../up') redis.call(ARGV[1]) redis.call('TIME')": "time",
+		"return (": "script",
+	} {
+		if got := describe(source); got != want {
+			t.Errorf("describe(%q) = %q, want %q", source, got, want)
+		}
+	}
+}
