@@ -44,7 +44,11 @@ func (a *App) checkCommand() *cli.Command {
 			if len(paths) == 1 && (holdsStore(paths[0]) || slices.ContainsFunc(shardDirs(paths[0]), holdsStore)) {
 				return a.checkStores(paths[0])
 			}
-			return a.checkPaths(c, paths)
+			err := a.checkPaths(c, paths)
+			if c.Bool("github") {
+				annotateError(a.Out, err)
+			}
+			return err
 		},
 	}
 }

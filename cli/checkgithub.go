@@ -4,14 +4,27 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/project"
 )
+
+// annotateError annotates each error in err that has a place in a file. err may be nil.
+func annotateError(w io.Writer, err error) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, err := range joined.Unwrap() {
+			annotateError(w, err)
+		}
+	} else if at := new(textfile.Error); errors.As(err, &at) {
+		annotate(w, "project", project.Finding{File: at.File, Line: at.Line, Text: err.Error()})
+	}
+}
 
 // annotate writes one annotation. GitHub resolves its path from the workspace, whatever the step's working directory is.
 func annotate(w io.Writer, title string, f project.Finding) {

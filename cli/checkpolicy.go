@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
 )
@@ -76,7 +77,7 @@ func readPolicy(path string) (*lintPolicy, error) {
 		err = errors.New("want one JSON object")
 	}
 	if err := cmp.Or(err, validSeverities(p.Severity)); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, textfile.ErrorAt(path, 0, fmt.Errorf("%s: %w", path, err))
 	}
 	return p, nil
 }

@@ -130,6 +130,9 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 // run reads the folder, runs its tests and reports them.
 func (t *testRun) run(ctx context.Context) error {
 	p, err := t.app.readProject(t.dir)
+	if t.github {
+		annotateError(t.app.Out, err)
+	}
 	if err != nil {
 		return exitCode{testsBroken, err}
 	}

@@ -28,13 +28,14 @@ func readExclusions(dir string, fsys fs.FS) (list exclusions, err error) {
 	}
 	file := filepath.Join(dir, SettingsFile)
 	if err := settings.Decode([]byte(text)); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
 	}
 	for _, given := range settings.Exclude {
 		pattern := strings.TrimSuffix(strings.ReplaceAll(given, `\`, "/"), "/")
 		clean := strings.TrimPrefix(path.Clean(pattern), "/")
 		if _, err := path.Match(clean, ""); err != nil || !fs.ValidPath(clean) || clean == "." || clean[0] == '!' {
-			return nil, fmt.Errorf(`%s: exclude has %q: want a pattern within the project, such as "vendor" or "templates/*.lua"`, file, given)
+			err := fmt.Errorf(`%s: exclude has %q: want a pattern within the project, such as "vendor" or "templates/*.lua"`, file, given)
+			return nil, textfile.ErrorAt(file, 0, err)
 		}
 		if !strings.Contains(pattern, "/") {
 			clean = "**/" + clean

@@ -51,7 +51,7 @@ func (p *Project) readPrelude(fsys fs.FS) (string, error) {
 		err = new(projectfile.Settings).Decode([]byte(text))
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", file, err)
+		return "", textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
 	}
 	return settings.Prelude, nil
 }
@@ -102,7 +102,7 @@ func (l *loader) flatten(f File, withPrelude bool) (File, error) {
 			bad.File = SettingsFile
 		}
 		bad.File = filepath.Join(l.dir, bad.File)
-		return f, err
+		return f, textfile.ErrorAt(bad.File, bad.Line, err)
 	}
 	f.Source, f.original = flat, text
 	return f, nil

@@ -23,6 +23,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // TestSuffix ends the names of files with tests.
@@ -100,7 +102,7 @@ func readAll(dir string, fsys fs.FS, skip func(name string) bool) (files []File,
 		}
 		data, err := fs.ReadFile(fsys, name)
 		if err != nil {
-			return err
+			return textfile.ErrorAt(filepath.Join(dir, name), 0, err)
 		}
 		source, err := decode(filepath.Join(dir, name), data)
 		files = append(files, File{Path: name, Source: source})
@@ -148,7 +150,8 @@ func (p *Project) unique() error {
 	files := map[string]string{}
 	for _, lib := range p.Libraries {
 		if other, ok := files[lib.Name]; ok {
-			return fmt.Errorf("%s and %s both define the library %s", filepath.Join(p.Dir, other), filepath.Join(p.Dir, lib.Path), lib.Name)
+			file := filepath.Join(p.Dir, lib.Path)
+			return textfile.ErrorAt(file, 1, fmt.Errorf("%s and %s both define the library %s", filepath.Join(p.Dir, other), file, lib.Name))
 		}
 		files[lib.Name] = lib.Path
 	}

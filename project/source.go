@@ -55,7 +55,7 @@ func Decode(name string, data []byte) (string, error) {
 func decode(name string, data []byte) (string, error) {
 	source, err := textfile.Decode(data)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", name, err)
+		return "", textfile.ErrorAt(name, 0, fmt.Errorf("%s: %w", name, err))
 	}
 	if clean := textfile.ToLF(source); IsTest(name) || LibraryName(clean) != "" {
 		return clean, nil
@@ -67,7 +67,8 @@ func decode(name string, data []byte) (string, error) {
 func (f File) checkKind(name string) error {
 	clean := textfile.ToLF(f.Source)
 	if _, body, _ := strings.Cut(clean, "\n"); IsTest(name) && LibraryName(clean) != "" && libraryLine(body) > 0 {
-		return fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
+		err := fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
+		return textfile.ErrorAt(name, 1, err)
 	}
 	if IsTest(name) || LibraryName(clean) != "" {
 		return nil
@@ -78,7 +79,7 @@ func (f File) checkKind(name string) error {
 		} else {
 			line = 1
 		}
-		return fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line)
+		return textfile.ErrorAt(name, line, fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line))
 	}
 	return nil
 }

@@ -24,6 +24,24 @@ var (
 	ErrUTF16  = errors.New("the file is not valid UTF-16: save it as UTF-8")
 )
 
+// Error adds a place to an error, for tools that point at it. The message is that of Err, which names the place itself.
+type Error struct {
+	File string
+	Line int // from 1; 0 if the whole file is meant
+	Err  error
+}
+
+func (e *Error) Error() string { return e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// ErrorAt returns err as an *Error. If line is 0, an *Error within err supplies it: a parser knows the line, but not the file.
+func ErrorAt(file string, line int, err error) error {
+	if inner := new(Error); line == 0 && errors.As(err, &inner) {
+		line = inner.Line
+	}
+	return &Error{file, line, err}
+}
+
 // ReadFile returns the text of a file, normalized. An error is a *fs.PathError.
 func ReadFile(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // Settings is the content of the file.
@@ -93,5 +95,6 @@ func explainSyntax(text []byte, at int, err error) error {
 	case strings.HasPrefix(rest, "//") || strings.HasPrefix(rest, "/*") || strings.HasPrefix(rest, "#"):
 		err = errors.New("JSON allows no comments: remove this one")
 	}
-	return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:at], []byte("\n")), err)
+	line := 1 + bytes.Count(text[:at], []byte("\n"))
+	return textfile.ErrorAt("", line, fmt.Errorf("line %d: %w", line, err))
 }

@@ -163,7 +163,7 @@ func rooms() []room {
 		{"internal/lua/luasource", nil},
 		{"internal/lua/statements", []string{"internal/lua/luasource", "scripting/lua/..."}},
 		{"internal/tool/scriptdump", []string{"internal/base/textfile", "internal/lua/luasource", "project", "scripting/lua/syntax"}},
-		{"internal/lua/projectfile", []string{"github.com/go-json-experiment/json/jsontext"}},
+		{"internal/lua/projectfile", []string{"internal/base/textfile", "github.com/go-json-experiment/json/jsontext"}},
 		{"internal/tool/ownkeys", []string{"client/respclient", "internal/wire/reply"}},
 		{"internal/tool/reqgen", []string{"client/respclient"}},
 		{"internal/datatype/jsondoc", []string{"command", "engine/...", "internal/base/libm", "scripting/lua",
