@@ -205,10 +205,11 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 	if o.asJSON {
 		return nil
 	}
-	fmt.Fprintf(a.Out, "%s, no problems\n", number(len(c.files)+len(c.included), "file"))
+	verdict := "no problems"
 	if warnings > 0 {
-		fmt.Fprintln(a.Out, number(warnings, "warning"))
+		verdict = "no errors, " + number(warnings, "warning")
 	}
+	fmt.Fprintf(a.Out, "%s, %s\n", number(len(c.files)+len(c.included), "file"), verdict)
 	if extensions > 0 {
 		fmt.Fprintf(a.Out, "Redis 7.0 lacks features used in %s: --redis lists them\n", number(extensions, "place"))
 	}
