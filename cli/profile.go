@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"github.com/tidwall/resp"
@@ -20,6 +21,7 @@ import (
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/lua/statements"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/project"
 )
 
 func (a *App) profileCommand() *cli.Command {
@@ -183,6 +185,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 	fmt.Fprintf(w, "%6s %9s %10s %10s\n", "share", "us/call", "runs/call", "cmds/call")
 	undercounted := float64(uncounted) > total/20
 	skipped, file, width := false, source.own, max(5, len(source.number(len(source.lines))))
+	var shown []int
 	for i, text := range source.lines {
 		n := i + 1
 		at := source.origins.At(n)
@@ -199,7 +202,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 		} else if skipped {
 			fmt.Fprintln(w, "   ...")
 		}
-		skipped = false
+		skipped, shown = false, append(shown, n)
 		figures := strings.Repeat(" ", 38)
 		if l, ok := lines[n]; ok {
 			count := perCall(l.runs, measured)
@@ -216,7 +219,30 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 			"lower bounds, and can be far too low. Times and commands cover whole calls.\n", min(100, 100*float64(uncounted)/total))
 	}
 	writeLoops(w, source, profiledLoops(lines, reports))
+	if len(shown) > longListing {
+		writeHottest(w, source, shown, lines, total)
+	}
 	return nil
+}
+
+// A listing of more than longListing lines may not fit a terminal, so the report ends with its hottestLines slowest lines.
+const longListing, hottestLines = 20, 10
+
+// writeHottest prints the lines that took the most time. It reorders shown.
+func writeHottest(w io.Writer, source listing, shown []int, lines map[int]profiledLine, total float64) {
+	slices.SortStableFunc(shown, func(a, b int) int { return cmp.Compare(lines[b].usec, lines[a].usec) })
+	fmt.Fprintln(w, "\nhottest lines:")
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, n := range shown[:hottestLines] {
+		if usec := lines[n].usec; usec > 0 {
+			file, code := reply.Harmless(source.file(source.origins.At(n))), strings.Join(strings.Fields(source.lines[n-1]), " ")
+			if strings.Contains(file, " ") && !project.IsLua(file) { // the server names an undeployed script by its first words
+				file = "script"
+			}
+			fmt.Fprintf(table, "%5.1f%%\t%s:%s\t%.80s\n", 100*usec/total, file, source.number(n), reply.Harmless(code))
+		}
+	}
+	table.Flush()
 }
 
 // nearProfiled reports whether line n is shown.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -26,6 +27,32 @@ func TestProfileCounts(t *testing.T) {
 	_, got, _ := strings.Cut(strings.Join(strings.Fields(out.String()), " "), "cmds/call ")
 	if want := "25.0% 1.00 1 1 first() 75.0% 3.00 3 4 2 second()"; err != nil || got != want {
 		t.Errorf("lines = %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestLongProfileEndsWithHottestLines(t *testing.T) {
+	profile := func(file string, length int) string {
+		source, lines := "", []any{}
+		for n := 1; n <= length; n++ {
+			source, lines = source+fmt.Sprintf("\tstep(%d)\n", n), append(lines, respList("line", n, "usec", fmt.Sprint(n%20)))
+		}
+		var out strings.Builder
+		report := respList("measured", 1, "lines", respList(lines...))
+		if err := writeProfile(&out, "f", profiled{file: file}.listing(source), report); err != nil {
+			t.Fatal(err)
+		}
+		_, hottest, _ := strings.Cut(out.String(), "\nhottest lines:\n")
+		return hottest
+	}
+	if got := profile("f.lua", 20); got != "" {
+		t.Errorf("a short profile has the hottest lines %q, want none", got)
+	}
+	const first = "  9.9%  f.lua:19  step(19)\n  9.4%  f.lua:18  step(18)\n"
+	if got := profile("f.lua", 21); !strings.HasPrefix(got, first) || strings.Count(got, "\n") != 10 {
+		t.Errorf("hottest lines = %q, want 10 that begin with %q", got, first)
+	}
+	if got := profile("The first words of a comment", 21); !strings.HasPrefix(got, "  9.9%  script:19  ") {
+		t.Errorf("hottest lines of an unnamed script = %q, want script:19 first", got)
 	}
 }
 
