@@ -261,6 +261,7 @@ func runAll(ctx context.Context, o Options, loads []workload) (_ *Report, err er
 	}
 	for _, load := range loads {
 		for _, rate := range rates {
+			merged := make([]histograms, len(o.Addrs))
 			for round := first; round < o.Rounds; round++ {
 				if fresh && !stale {
 					if err := data.reset(ctx); err != nil {
@@ -277,13 +278,15 @@ func runAll(ctx context.Context, o Options, loads []workload) (_ *Report, err er
 					}
 					r.Server, r.Round = i, round+1
 					if round >= 0 {
+						merged[i].merge(r)
 						report.Results = append(report.Results, r)
 					}
 				}
 			}
+			report.addSummary(Summary{Workload: load.name, Rate: rate}, merged)
 		}
 	}
-	report.summarise()
+	report.addSpeedups()
 	if stale {
 		report.Warnings = append(report.Warnings, "later rounds ran on the data of earlier ones: use an empty database that may be flushed")
 	} else if fresh && data.left {
@@ -477,17 +480,17 @@ func (d *driver) result(workload string) Result {
 	if d.rate > 0 {
 		r.Unsent, r.Queued, r.Lag = d.abandon(), d.queued, micros(d.lag, 99)
 	}
-	r.Stats = latencyOf(d.hist).stats(r.Seconds)
+	r.Stats = r.withLatency(d.hist)
 	r.PerSecond, r.Busy = float64(d.issued)/r.Seconds, d.busy // unsent requests have a latency, but are no throughput
 	r.GeneratorBound = r.generatorBound()
-	r.Detail = &Detail{Percentiles: percentiles(d.hist), Timeline: d.timeline.intervals()}
+	r.Detail = &Detail{Percentiles: percentiles(d.hist), Timeline: d.timeline.intervals(), hists: append(histograms{d.hist}, d.calls...)}
 	return r
 }
 
 // errStalled is returned when a server stops answering.
 var errStalled = errors.New("no reply within the timeout")
 
-// choose turns names into workloads.
+// choose turns names into workloads, each of them once.
 func choose(names []string) ([]workload, error) {
 	all := workloads()
 	if len(names) == 0 {
@@ -501,7 +504,10 @@ func choose(names []string) ([]workload, error) {
 		found := false
 		for _, w := range all {
 			if w.name == name || name == "recipes" && strings.HasPrefix(w.name, "recipe_") {
-				chosen, found = append(chosen, w), true
+				found = true
+				if !slices.ContainsFunc(chosen, func(c workload) bool { return c.name == w.name }) {
+					chosen = append(chosen, w)
+				}
 			}
 		}
 		if !found {

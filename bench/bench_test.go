@@ -222,13 +222,13 @@ func TestSummarise(t *testing.T) {
 	for round, rates := range [][3]float64{{10, 5, 20}, {40, 8, 30}, {20, 4, 10}} {
 		for server, rate := range rates {
 			stats := Stats{PerSecond: rate, P50: 1000 / rate, CPU: 100 / rate, ServerTime: 10 / rate}
-			r.Results = append(r.Results, Result{Workload: "get", Server: server, Round: round + 1, Stats: stats})
+			r.Results = append(r.Results, roundOf(server, round+1, stats))
 		}
 	}
-	r.summarise()
+	summarise(r)
 	s := r.Summary[0]
 	if len(r.Summary) != 1 || s.Servers[0].PerSecond != 20 || s.Servers[1].PerSecond != 5 || len(s.Ratios) != 2 ||
-		s.Ratios[0].PerSecond != 4 || s.Ratios[0].P50 != 0.25 || s.Ratios[0].CPU != 0.25 || s.Ratios[1].PerSecond != 1 {
+		s.Ratios[0].PerSecond != 4 || !near(s.Ratios[0].P50, 0.25) || s.Ratios[0].CPU != 0.25 || s.Ratios[1].PerSecond != 1 {
 		t.Fatalf("got %+v", r.Summary)
 	}
 	if m := medians([]Stats{{P50: 1}, {P50: 4}}); m.P50 != 2.5 {

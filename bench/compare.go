@@ -47,7 +47,7 @@ type Change struct {
 	High   float64 `json:"high"`
 
 	Calls     int        `json:"calls"`         // of each version
-	P99       [2]float64 `json:"p99_us"`        // the old and the new latency: the median of the rounds
+	P99       [2]float64 `json:"p99_us"`        // the old and the new latency, over the requests of all rounds
 	Max       [2]float64 `json:"max_us"`        // the slowest request of any round
 	Median    bool       `json:"median"`        // the total was too noisy, so Change is the median of the pairs
 	TooFew    bool       `json:"too_few_calls"` // there is no verdict
@@ -158,6 +158,7 @@ func (v version) roundSize(ctx context.Context) (int, error) {
 // run measures so many pairs, or as many as it takes if that is 0. The versions take turns in going first.
 func (c *Comparison) run(ctx context.Context, versions [2]version, data *resetter, pairs int, limit float64) error {
 	var rounds [2][]Result
+	var merged [2]histograms
 	for pair := -1; pair < cmp.Or(pairs, maxPairs); pair++ { // the first warms up
 		for _, i := range [][]int{{0, 1}, {1, 0}}[pair&1] {
 			v := versions[i]
@@ -172,11 +173,12 @@ func (c *Comparison) run(ctx context.Context, versions [2]version, data *resette
 				return errors.New("the server does not report run times: they need permission for INFO")
 			}
 			if r.Server, r.Round = i, pair+1; pair >= 0 {
+				merged[i].merge(r)
 				rounds[i], c.Results = append(rounds[i], r), append(c.Results, r)
 			}
 		}
 		if c.Pairs = pair + 1; c.Pairs > 0 && (c.Pairs == pairs || c.Pairs%pairStep == 0) {
-			c.Changes = changes(rounds[0], rounds[1], limit)
+			c.Changes = changes(rounds[0], rounds[1], merged, limit)
 			if pairs == 0 && settled(c.Changes, limit) {
 				break
 			}

@@ -27,7 +27,7 @@ func TestDescribeLoad(t *testing.T) {
 		loads, _ := c.o.plan()
 		r := newReport(c.o)
 		r.describeLoad(c.o, loads)
-		want := fmt.Sprintf("50 clients, pipeline 1, 100000 requests per round, median of 1, %sclosed loop", c.settings)
+		want := fmt.Sprintf("50 clients, pipeline 1, 100000 requests, %sclosed loop", c.settings)
 		if r.Templates[0].Template != c.template || r.Settings() != want {
 			t.Errorf("got %q and %q, want %q and %q", r.Templates[0].Template, r.Settings(), c.template, want)
 		}

@@ -1,6 +1,6 @@
 package bench
 
-// This file keeps the latency distributions of a round: overall, over time and per call.
+// This file keeps the latency distributions of a round (overall, over time and per call), and merges those of several rounds.
 
 import (
 	"math"
@@ -15,7 +15,8 @@ type Detail struct {
 	Timeline    []Interval    `json:"timeline"`
 	Calls       []CallLatency `json:"calls,omitempty"` // only for a mix
 
-	waits []Wait // see Summary.Waits
+	waits []Wait     // see Summary.Waits
+	hists histograms // until they are merged
 }
 
 // Percentile is one point of the latency distribution.
@@ -64,8 +65,26 @@ func latencyOf(h *hdrhistogram.Histogram) Latency {
 	return Latency{h.TotalCount(), micros(h, 50), micros(h, 99), micros(h, 99.9), float64(h.Max()) / 1e3}
 }
 
-func (l Latency) stats(seconds float64) Stats {
-	return Stats{PerSecond: float64(l.Requests) / seconds, P50: l.P50, P99: l.P99, P999: l.P999, Max: l.Max}
+// withLatency returns s with the percentiles and the maximum of h.
+func (s Stats) withLatency(h *hdrhistogram.Histogram) Stats {
+	l := latencyOf(h)
+	s.P50, s.P99, s.P999, s.Max = l.P50, l.P99, l.P999, l.Max
+	return s
+}
+
+// histograms has the latencies of a workload, followed by those of each call of a mix.
+type histograms []*hdrhistogram.Histogram
+
+// merge moves the histograms of a round into all. Each takes 320 KB, so a Result must not keep them.
+func (all *histograms) merge(r Result) {
+	for i, h := range r.Detail.hists {
+		if i == len(*all) {
+			*all = append(*all, h)
+		} else {
+			(*all)[i].Merge(h)
+		}
+	}
+	r.Detail.hists = nil
 }
 
 // percentiles returns ten points per decade of the tail, as far as the number of samples supports.

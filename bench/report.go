@@ -1,6 +1,6 @@
 package bench
 
-// This file has the report of a run: every round, the medians over rounds, and the ratios of the first server to the others.
+// This file has the report of a run: every round, a summary of each workload, and the ratios of the first server to the others.
 
 import (
 	"cmp"
@@ -48,6 +48,8 @@ type Report struct {
 	Warmup    bool      `json:"warmup,omitempty"`
 	// Unused names the settings that had no effect on the requests: "keyspace", "data_size".
 	Unused []string `json:"unused,omitempty"`
+	// MergedLatency is false in a report of 0.7 or earlier, whose Summary has the medians of the rounds' percentiles and maxima.
+	MergedLatency bool `json:"merged_latency,omitempty"`
 }
 
 // Speedup says how much faster the first server is than another: 2 is twice as fast. ServerTime is 0 if a
@@ -57,7 +59,7 @@ type Speedup struct {
 	ServerTime float64 `json:"server_us"`
 }
 
-// Stats are the figures of one round, or their medians. Latencies are in microseconds. They last from
+// Stats are the figures of one round, or of several (see Summary). Latencies are in microseconds. They last from
 // sending a batch of pipelined requests to reading each reply of the batch; in an open loop, from the request's
 // intended start.
 type Stats struct {
@@ -99,8 +101,9 @@ type Result struct {
 	Detail *Detail `json:"detail,omitempty"`
 }
 
-// Summary is one workload. Servers has the median of each figure over the rounds, per server. Ratios has the first
-// server's medians divided by those of each other server. More is better for PerSecond, less for the rest.
+// Summary is one workload. In Servers, the percentiles and the maximum cover the requests of all rounds, and the other figures are medians
+// of the rounds. Ratios has the first server's figures divided by those of each other server.
+// More is better for PerSecond, less for the rest.
 type Summary struct {
 	Workload string  `json:"workload"`
 	Servers  []Stats `json:"servers"`
@@ -111,6 +114,8 @@ type Summary struct {
 	Rate  int       `json:"rate,omitempty"`  // a sweep has one Summary per workload and rate
 	Calls []Summary `json:"calls,omitempty"` // throughput and latency of each call of a mix
 	Waits []Wait    `json:"waits,omitempty"` // over all rounds, for the servers that are evald
+
+	Percentiles [][]Percentile `json:"percentiles,omitempty"` // of all rounds, for each server
 }
 
 // Label names the workload and its target rate, if any.
@@ -140,7 +145,10 @@ func (r *Report) Settings() string {
 	if len(r.Rates) > 0 {
 		loop = "open"
 	}
-	text := fmt.Sprintf("%d clients, pipeline %d, %s per round, median of %d, ", r.Clients, r.Pipeline, length, r.Rounds)
+	if r.Rounds > 1 {
+		length = fmt.Sprintf("%d rounds of %s", r.Rounds, length)
+	}
+	text := fmt.Sprintf("%d clients, pipeline %d, %s, ", r.Clients, r.Pipeline, length)
 	if !slices.Contains(r.Unused, "keyspace") {
 		text += fmt.Sprintf("keyspace %d, ", r.Keyspace)
 	}
@@ -153,30 +161,29 @@ func (r *Report) Settings() string {
 	return text + loop + " loop"
 }
 
-// addServer appends the medians of one server's rounds.
-func (s *Summary) addServer(rounds []Result) {
-	median := func(of func(Result) Stats) Stats {
-		var list []Stats
-		for _, r := range rounds {
-			list = append(list, of(r))
-		}
-		return medians(list)
+// Medians returns the median of each figure over one server's rounds. Unlike those of s, its latencies hide a stall in a few rounds.
+func (r *Report) Medians(s Summary, server int) Stats {
+	var list []Stats
+	for _, round := range r.RoundsOf(s, server) {
+		list = append(list, round.Stats)
 	}
-	s.Servers = append(s.Servers, median(func(r Result) Stats { return r.Stats }))
+	return medians(list)
+}
+
+// addServer appends the figures of one server, given its rounds, their medians and their merged histograms.
+func (s *Summary) addServer(rounds []Result, middle Stats, merged histograms) {
+	s.Servers = append(s.Servers, middle.withLatency(merged[0]))
+	s.Percentiles = append(s.Percentiles, percentiles(merged[0]))
 	s.Waits = append(s.Waits, sumWaits(rounds)...)
-	if len(rounds) == 0 || rounds[0].Detail == nil {
-		return
-	}
 	for i, call := range rounds[0].Detail.Calls {
 		if i == len(s.Calls) {
 			s.Calls = append(s.Calls, Summary{Workload: call.Name})
 		}
-		stats := median(func(r Result) Stats {
-			stats := r.Detail.Calls[i].stats(r.Seconds)
-			stats.ServerTime = r.Detail.Calls[i].RunTime
-			return stats
-		})
-		s.Calls[i].Servers = append(s.Calls[i].Servers, stats)
+		var list []Stats
+		for _, r := range rounds {
+			list = append(list, Stats{PerSecond: float64(r.Detail.Calls[i].Requests) / r.Seconds, ServerTime: r.Detail.Calls[i].RunTime})
+		}
+		s.Calls[i].Servers = append(s.Calls[i].Servers, medians(list).withLatency(merged[1+i]))
 	}
 }
 
@@ -186,7 +193,8 @@ func newReport(o Options) *Report {
 	}
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
 		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds(),
-		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup, Random: o.RandomArrivals}
+		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup, Random: o.RandomArrivals,
+		MergedLatency: true}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.
@@ -194,30 +202,28 @@ func (s *Stats) figures() []*float64 {
 	return []*float64{&s.PerSecond, &s.P50, &s.P99, &s.P999, &s.Max, &s.Busy, &s.ServerTime, &s.CPU}
 }
 
-// summarise fills Summary from Results.
-func (r *Report) summarise() {
-	for _, res := range r.Results {
-		s := Summary{Workload: res.Workload, Rate: res.Rate}
-		if slices.ContainsFunc(r.Summary, func(seen Summary) bool { return seen.Label() == s.Label() }) {
-			continue
+// addSummary summarises the rounds of the workload that s names. merged has their histograms, for each server.
+func (r *Report) addSummary(s Summary, merged []histograms) {
+	for i, addr := range r.Addrs {
+		s.addServer(r.RoundsOf(s, i), r.Medians(s, i), merged[i])
+		for _, w := range r.WarningsOf(s, i) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s on %s: %s", s.Label(), addr, w))
 		}
-		for i, addr := range r.Addrs {
-			s.addServer(r.RoundsOf(s, i))
-			for _, w := range r.WarningsOf(s, i) {
-				r.Warnings = append(r.Warnings, fmt.Sprintf("%s on %s: %s", s.Label(), addr, w))
-			}
-		}
-		for _, other := range s.Servers[1:] {
-			ratio := s.Servers[0]
-			for i, f := range other.figures() {
-				if *f != 0 {
-					*ratio.figures()[i] /= *f
-				}
-			}
-			s.Ratios = append(s.Ratios, ratio)
-		}
-		r.Summary = append(r.Summary, s)
 	}
+	for _, other := range s.Servers[1:] {
+		ratio := s.Servers[0]
+		for i, f := range other.figures() {
+			if *f != 0 {
+				*ratio.figures()[i] /= *f
+			}
+		}
+		s.Ratios = append(s.Ratios, ratio)
+	}
+	r.Summary = append(r.Summary, s)
+}
+
+// addSpeedups completes a report that has all its summaries.
+func (r *Report) addSpeedups() {
 	for i := 1; i < len(r.Addrs) && len(r.Summary) > 0; i++ {
 		var rate, time []float64
 		for _, s := range r.Summary {
@@ -283,7 +289,11 @@ func (r *Report) WriteText(w io.Writer) error {
 	if r.Patterns && len(r.Rates) == 0 {
 		return r.writePatterns(w)
 	}
-	fmt.Fprintf(w, "%s\n\n", r.Settings())
+	fmt.Fprintln(w, r.Settings())
+	if r.Rounds > 1 {
+		fmt.Fprintln(w, "latencies cover all requests; the other figures are medians of the rounds")
+	}
+	fmt.Fprintln(w)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "workload\tserver\treq/s\tp50 ms\tp99 ms\tp99.9 ms\tmax ms\tcpu us\tgenerator\trun us\t")
 	for _, s := range r.Summary {

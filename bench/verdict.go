@@ -18,15 +18,12 @@ const (
 )
 
 // sample is one row of one round.
-type sample struct {
-	calls, mean float64
-	p99, worst  float64 // latencies
-}
+type sample struct{ calls, mean float64 }
 
 // changes compares the workload, and each call that the server has timed. The error rate is divided among the rows (Bonferroni).
-func changes(old, changed []Result, limit float64) (list []Change) {
+func changes(old, changed []Result, merged [2]histograms, limit float64) (list []Change) {
 	calls := changed[0].Detail.Calls
-	add := func(name string, of func(Result) sample) {
+	add := func(row int, name string, of func(Result) sample) {
 		var before, after []sample
 		for i := range old {
 			if a, b := of(old[i]), of(changed[i]); a.mean > 0 && b.mean > 0 {
@@ -36,14 +33,20 @@ func changes(old, changed []Result, limit float64) (list []Change) {
 		if len(before) > 0 {
 			c := judge(before, after, errorRate/float64(2*(1+len(calls))), limit, len(list) > 0)
 			c.Name = name
+			for side, all := range merged {
+				if row < len(all) {
+					l := latencyOf(all[row])
+					c.P99[side], c.Max[side] = l.P99, l.Max
+				}
+			}
 			list = append(list, c)
 		}
 	}
-	add(changed[0].Workload, func(r Result) sample { return sample{float64(r.Requests), r.ServerTime, r.P99, r.Max} })
+	add(0, changed[0].Workload, func(r Result) sample { return sample{float64(r.Requests), r.ServerTime} })
 	for i, call := range calls {
-		add(call.Name, func(r Result) sample {
+		add(1+i, call.Name, func(r Result) sample {
 			c := r.Detail.Calls[i]
-			return sample{float64(c.Requests), c.RunTime, c.P99, c.Max}
+			return sample{float64(c.Requests), c.RunTime}
 		})
 	}
 	return list
@@ -51,13 +54,11 @@ func changes(old, changed []Result, limit float64) (list []Change) {
 
 // judge compares one row, which is part of a mix or the whole workload. alpha is the error rate of each of the two intervals.
 func judge(before, after []sample, alpha, limit float64, part bool) (c Change) {
-	var totals, p99s [2][]float64
+	var totals [2][]float64
 	for side, samples := range [][]sample{before, after} {
 		for _, s := range samples {
-			totals[side], p99s[side] = append(totals[side], s.calls*s.mean), append(p99s[side], s.p99)
-			c.Max[side] = max(c.Max[side], s.worst)
+			totals[side] = append(totals[side], s.calls*s.mean)
 		}
-		c.P99[side] = median(p99s[side])
 	}
 	for _, s := range before {
 		c.Calls += int(s.calls)

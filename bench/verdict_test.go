@@ -27,7 +27,7 @@ func simulate(rng *rand.Rand, calls []int, cost func(row int) float64) (list []C
 			rounds[side] = append(rounds[side], r)
 		}
 		if pair%pairStep == 0 {
-			if list = changes(rounds[0], rounds[1], 0.1); settled(list, 0.1) {
+			if list = changes(rounds[0], rounds[1], [2]histograms{}, 0.1); settled(list, 0.1) {
 				break
 			}
 		}

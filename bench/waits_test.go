@@ -32,11 +32,12 @@ func TestWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if round > 0 {
-			r.Results = append(r.Results, Result{Workload: "w", Detail: &Detail{waits: now.since(before, nil)}})
+			detail := &Detail{waits: now.since(before, nil), hists: histograms{newHistogram(1)}}
+			r.Results = append(r.Results, Result{Workload: "w", Detail: detail})
 		}
 		before = now
 	}
-	r.summarise()
+	summarise(&r)
 	want := []Wait{{0, "f", "loop", 20, 5, 0, 0, "f"}, {0, "f", "fsync", 20, 400, 2, 3000, "f"}}
 	if got := r.Summary[0].Waits; !slices.Equal(got, want) {
 		t.Errorf("waits = %v, want %v", got, want)

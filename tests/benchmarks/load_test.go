@@ -34,6 +34,11 @@ func generateUnder(t *testing.T, wrapper, addrs []string, flags ...any) (report 
 	for _, warning := range report.Warnings {
 		fmt.Fprintln(os.Stderr, warning)
 	}
+	for _, s := range report.Summary { // all published tables have medians of the rounds: see docs/internals/bench-method.md
+		for i := range s.Servers {
+			s.Servers[i] = report.Medians(s, i)
+		}
+	}
 	return report
 }
 

@@ -45,7 +45,39 @@ func TestLayout(t *testing.T) {
 	}
 }
 
-// In these rounds the medians of the rate, p99 and the maximum come from three different ones.
+// The fixture is from evald 0.7.0. The run repeats its rounds, but its summary covers all requests.
+func TestOlderBaseline(t *testing.T) {
+	const path = "testdata/baseline-0.7.0.json"
+	baseline, err := ReadBaseline(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, _ := ReadBaseline(path)
+	r.MergedLatency = true
+	all := &r.Summary[0].Servers[0]
+	for _, round := range r.Results {
+		all.P99, all.Max = max(all.P99, round.P99), max(all.Max, round.Max)
+	}
+	want := func(passed bool, threshold Threshold) {
+		t.Helper()
+		if v, err := Check(r, baseline, []Threshold{threshold}); err != nil || v[0].Passed != passed {
+			t.Errorf("%+v: got %v, %v; want passed = %v", threshold, v, err, passed)
+		}
+	}
+	want(true, Threshold{"p99", 0, true})
+	want(true, Threshold{"max", 0, true})
+	want(false, Threshold{"p99", all.P99 - 0.001, false})
+	all.Max *= 2 // a stall in one round
+	want(false, Threshold{"max", 50, true})
+	baseline.MergedLatency = true
+	want(false, Threshold{"p99", 0, true})
+	baseline.MergedLatency = false
+	for i := range r.Results {
+		r.Results[i].P99 *= 2
+	}
+	want(false, Threshold{"p99", 50, true})
+}
+
 func TestPage(t *testing.T) {
 	r := &bench.Report{Addrs: []string{"a:1"}, Rounds: 3, Rates: []int{1000}, Started: time.Date(2026, 3, 4, 5, 6, 0, 0, time.UTC),
 		Servers:   []bench.Server{{Product: "Valkey", Version: "9.1.0", Fsync: "everysec"}},
@@ -58,16 +90,17 @@ func TestPage(t *testing.T) {
 				GeneratorBound: true, Lag: 400, Detail: &bench.Detail{Percentiles: []bench.Percentile{{Percent: 99, Latency: s.P99}},
 					Timeline: []bench.Interval{{Latency: bench.Latency{P99: s.P99}}}}})
 		}
-		r.Summary = append(r.Summary, bench.Summary{Workload: name, Rate: 1000, Servers: []bench.Stats{{PerSecond: 800, P99: 200, Max: 700}}})
+		r.Summary = append(r.Summary, bench.Summary{Workload: name, Rate: 1000, Servers: []bench.Stats{{PerSecond: 800, P99: 250, Max: 9000}},
+			Percentiles: [][]bench.Percentile{{{Percent: 99, Latency: 250}}}})
 	}
 	var b strings.Builder
 	if err := WriteHTML(&b, r, nil); err != nil {
 		t.Fatal(err)
 	}
 	rest := b.String()
-	for _, want := range []string{"4 March 2026, 05:06", "Valkey 9.1.0, appendfsync everysec", ">800<", ">700 µs<", `"Worst">9 ms<`,
+	for _, want := range []string{"4 March 2026, 05:06", "Valkey 9.1.0, appendfsync everysec", ">800<", `"Max">9 ms<`,
 		"<h2 id=\"warnings\">", "woke up late", "w @ 1000/s on Valkey", "x @ 1000/s on Valkey", "target rate not reached", "800 requests/s",
-		"GET &lt;user&gt;:%{zipf}", "p99: 200 µs", "max: 700 µs", "Round 3"} {
+		"GET &lt;user&gt;:%{zipf}", "p99: 250 µs", "max: 9 ms", "Round 3"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("%q is missing or out of order in:\n%s", want, b.String())

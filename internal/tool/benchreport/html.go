@@ -25,12 +25,11 @@ type section struct {
 	Rounds []bench.Result // if there are several
 }
 
-// row is a line of the results: the medians of one workload on one server.
+// row is a line of the results: the summary of one workload on one server.
 type row struct {
 	bench.Stats
 	Label    string
 	Server   int
-	Worst    float64 // the highest latency of any round
 	Warnings int
 	Calls    []row
 }
@@ -68,9 +67,6 @@ func results(r *bench.Report) (rows []row, groups []warningGroup) {
 		for server, stats := range s.Servers {
 			warnings := r.WarningsOf(s, server)
 			next := row{Stats: stats, Label: s.Label(), Server: server, Warnings: len(warnings)}
-			for _, round := range r.RoundsOf(s, server) {
-				next.Worst = max(next.Worst, round.Max)
-			}
 			for _, call := range s.Calls {
 				next.Calls = append(next.Calls, row{Stats: call.Servers[server], Label: call.Workload})
 			}
@@ -140,18 +136,17 @@ func sweepCharts(r *bench.Report, workload string) (charts []*chart) {
 	return charts
 }
 
-// roundCharts plots the median of each percentile, as the table has them, and the course of every round.
+// roundCharts plots the percentiles of all requests, as the table has them, and the course of every round.
 func roundCharts(r *bench.Report, s bench.Summary) []*chart {
 	curve := &chart{Title: "Latency by percentile", Axis: "percentile", Radius: 2, nines: true}
 	history := &chart{Title: "Latency over time: p99 (solid), p50 (dashed)", Axis: "request start, seconds", Radius: 1.5}
 	if r.Rounds > 1 {
-		curve.Title, history.Axis = "Latency by percentile: medians of the rounds", "seconds, one round after the other"
+		curve.Title, history.Axis = "Latency by percentile: all rounds together", "seconds, one round after the other"
 	}
 	for server := range r.Addrs {
-		rounds := r.RoundsOf(s, server)
-		curve.Lines = append(curve.Lines, medianCurve(rounds, server, s.Servers[server].Max))
+		curve.Lines = append(curve.Lines, percentileCurve(s, server))
 		offset := 0.0
-		for _, round := range rounds {
+		for _, round := range r.RoundsOf(s, server) {
 			p99, p50 := line{Server: server}, line{Server: server, Dashed: true}
 			for _, w := range round.Detail.Timeline {
 				p99.add(offset+w.Start, w.P99, fmt.Sprintf("p99 at %.4g s of round %d", w.Start, round.Round))
@@ -163,25 +158,14 @@ func roundCharts(r *bench.Report, s bench.Summary) []*chart {
 	return []*chart{curve.layout(), history.layout()}
 }
 
-// medianCurve has the percentiles that all rounds have, and ends at the maximum.
-func medianCurve(rounds []bench.Result, server int, maximum float64) line {
+// percentileCurve ends at the maximum.
+func percentileCurve(s bench.Summary, server int) line {
 	l, x := line{Server: server}, 0.0
-	for i, p := range rounds[0].Detail.Percentiles {
-		var values []float64
-		for _, round := range rounds {
-			if i < len(round.Detail.Percentiles) {
-				values = append(values, round.Detail.Percentiles[i].Latency)
-			}
-		}
-		n := len(values)
-		if n < len(rounds) {
-			break
-		}
-		slices.Sort(values)
+	for _, p := range s.Percentiles[server] {
 		x = 2 - math.Log10(100-p.Percent)
-		l.add(x, (values[(n-1)/2]+values[n/2])/2, fmt.Sprintf("p%.6g", p.Percent))
+		l.add(x, p.Latency, fmt.Sprintf("p%.6g", p.Percent))
 	}
-	l.add(x, maximum, "max")
+	l.add(x, s.Servers[server].Max, "max")
 	return l
 }
 

@@ -69,6 +69,11 @@ func ReadBaseline(path string) (*bench.Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a report from evald bench --save: %w", path, err)
 	}
+	for _, s := range r.Summary { // an older report has the median of the rounds' maxima here
+		for _, round := range r.RoundsOf(s, 0) {
+			s.Servers[0].Max = max(s.Servers[0].Max, round.Max)
+		}
+	}
 	return &r, nil
 }
 
@@ -85,23 +90,23 @@ func Comparable(baseline *bench.Report, o bench.Options) error {
 	return nil
 }
 
-// Check applies the thresholds to the first server's medians. baseline may be nil if no threshold is relative.
+// Check applies the thresholds to the first server's summary. baseline may be nil if no threshold is relative.
 // A value that is missing on either side is an error, never a pass.
 func Check(r, baseline *bench.Report, thresholds []Threshold) (verdicts []Verdict, err error) {
 	for _, s := range r.Summary {
 		for _, t := range thresholds {
-			v, err := t.check(s, baseline)
+			v, err := t.check(r, s, baseline)
 			if err != nil {
 				return nil, err
 			}
-			verdicts = append(append(verdicts, v), t.checkCalls(s, baseline)...)
+			verdicts = append(append(verdicts, v), t.checkCalls(r, s, baseline)...)
 		}
 	}
 	return verdicts, nil
 }
 
 // checkCalls applies a limit of the run time to each call of a mix that has one. The mean of the mix would hide a rare script.
-func (t Threshold) checkCalls(s bench.Summary, baseline *bench.Report) (verdicts []Verdict) {
+func (t Threshold) checkCalls(r *bench.Report, s bench.Summary, baseline *bench.Report) (verdicts []Verdict) {
 	if t.Metric != "run" {
 		return nil
 	}
@@ -112,15 +117,20 @@ func (t Threshold) checkCalls(s bench.Summary, baseline *bench.Report) (verdicts
 		}
 	}
 	for _, call := range s.Calls {
-		if v, err := t.check(call, &before); err == nil {
+		if v, err := t.check(r, call, &before); err == nil {
 			verdicts = append(verdicts, v)
 		}
 	}
 	return verdicts
 }
 
-func (t Threshold) check(s bench.Summary, baseline *bench.Report) (Verdict, error) {
+func (t Threshold) check(r *bench.Report, s bench.Summary, baseline *bench.Report) (Verdict, error) {
 	got, limit, note := metrics(s.Servers[0])[t.Metric], t.Limit, ""
+	name := t.Metric
+	// An older baseline has only medians of the rounds' percentiles, which are lower in the tail. So compare like with like.
+	if t.Relative && r.MergedLatency && !baseline.MergedLatency && strings.HasPrefix(t.Metric, "p") {
+		got, name = metrics(r.Medians(s, 0))[t.Metric], name+" (median of the rounds, as in this older baseline)"
+	}
 	if got <= 0 {
 		return Verdict{}, fmt.Errorf("this run has no %s for %s", t.Metric, s.Label())
 	}
@@ -141,7 +151,7 @@ func (t Threshold) check(s bench.Summary, baseline *bench.Report) (Verdict, erro
 		limit = before + worse*before*t.Limit/100
 		note = fmt.Sprintf(" (baseline %s, %+.1f%%)", show(before), 100*(got/before-1))
 	}
-	text := fmt.Sprintf("%s: %s is %s, limit %s%s", s.Label(), t.Metric, show(got), show(limit), note)
+	text := fmt.Sprintf("%s: %s is %s, limit %s%s", s.Label(), name, show(got), show(limit), note)
 	return Verdict{worse*(got-limit) <= 0, text}, nil
 }
 
