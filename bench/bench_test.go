@@ -249,7 +249,7 @@ func TestSummarise(t *testing.T) {
 			"| geometric mean | | | 4.00x | | 1.00x | | | 4.00x | | 1.00x |\n",
 		"Smallest speedups over b: get 4.00x.",
 	} {
-		if !strings.Contains(patterns.String(), want) {
+		if !strings.Contains(regexp.MustCompile(` \(.*?\)`).ReplaceAllString(patterns.String(), ""), want) { // see TestRatioText
 			t.Errorf("got\n%s\nwant\n%s", &patterns, want)
 		}
 	}

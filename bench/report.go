@@ -50,6 +50,8 @@ type Report struct {
 	Unused []string `json:"unused,omitempty"`
 	// MergedLatency is false in a report of 0.7 or earlier, whose Summary has the medians of the rounds' percentiles and maxima.
 	MergedLatency bool `json:"merged_latency,omitempty"`
+	// MeanIntervals are those of Speedups. Like all ratios, they divide the first server by the other, so "run" is the inverse of a speedup.
+	MeanIntervals []RatioInterval `json:"mean_intervals,omitempty"`
 }
 
 // Speedup says how much faster the first server is than another: 2 is twice as fast. ServerTime is 0 if a
@@ -115,7 +117,8 @@ type Summary struct {
 	Calls []Summary `json:"calls,omitempty"` // throughput and latency of each call of a mix
 	Waits []Wait    `json:"waits,omitempty"` // over all rounds, for the servers that are evald
 
-	Percentiles [][]Percentile `json:"percentiles,omitempty"` // of all rounds, for each server
+	Percentiles [][]Percentile  `json:"percentiles,omitempty"` // of all rounds, for each server
+	Intervals   []RatioInterval `json:"intervals,omitempty"`   // of Ratios
 }
 
 // Label names the workload and its target rate, if any.
@@ -210,7 +213,8 @@ func (r *Report) addSummary(s Summary, merged []histograms) {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s on %s: %s", s.Label(), addr, w))
 		}
 	}
-	for _, other := range s.Servers[1:] {
+	for server, other := range s.Servers[1:] {
+		r.addIntervals(&s, 1+server)
 		ratio := s.Servers[0]
 		for i, f := range other.figures() {
 			if *f != 0 {
@@ -231,6 +235,7 @@ func (r *Report) addSpeedups() {
 			rate, time = append(rate, speedup.PerSecond), append(time, speedup.ServerTime)
 		}
 		r.Speedups = append(r.Speedups, Speedup{geometricMean(rate), geometricMean(time)})
+		r.addSpeedupIntervals(i)
 	}
 	r.fillDeprecated()
 }
@@ -311,7 +316,7 @@ func (r *Report) WriteText(w io.Writer) error {
 				ratio.PerSecond, ratio.P50, ratio.P99, ratio.P999, ratio.Max, ratio.CPU, ifKnown("%.2fx", s.runRatio(i+1)))
 		}
 	}
-	if err := t.Flush(); err != nil {
+	if err := cmp.Or(t.Flush(), r.writeIntervals(w)); err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
 	return r.writeWaits(w)
@@ -364,13 +369,13 @@ func (s Summary) writePattern(b *strings.Builder) {
 	for i, server := range s.Servers {
 		fmt.Fprintf(b, " %.2f |", server.ServerTime)
 		if i > 0 {
-			fmt.Fprintf(b, " %.2fx |", s.speedup(i).ServerTime)
+			fmt.Fprintf(b, " %.2fx%s |", s.speedup(i).ServerTime, speedupNote(s.Intervals, i, "run"))
 		}
 	}
 	for i, server := range s.Servers {
 		fmt.Fprintf(b, " %.0f |", server.PerSecond)
 		if i > 0 {
-			fmt.Fprintf(b, " %.2fx |", s.speedup(i).PerSecond)
+			fmt.Fprintf(b, " %.2fx%s |", s.speedup(i).PerSecond, speedupNote(s.Intervals, i, "throughput"))
 		}
 	}
 	b.WriteByte('\n')
@@ -379,12 +384,12 @@ func (s Summary) writePattern(b *strings.Builder) {
 // writeSpeedups writes the last row, and the functions that gain least against the second server.
 func (r *Report) writeSpeedups(b *strings.Builder) {
 	b.WriteString("| geometric mean | |")
-	for _, s := range r.Speedups {
-		fmt.Fprintf(b, " | %.2fx |", s.ServerTime)
+	for i, s := range r.Speedups {
+		fmt.Fprintf(b, " | %.2fx%s |", s.ServerTime, speedupNote(r.MeanIntervals, 1+i, "run"))
 	}
 	b.WriteString(" |")
-	for _, s := range r.Speedups {
-		fmt.Fprintf(b, " | %.2fx |", s.PerSecond)
+	for i, s := range r.Speedups {
+		fmt.Fprintf(b, " | %.2fx%s |", s.PerSecond, speedupNote(r.MeanIntervals, 1+i, "throughput"))
 	}
 	fmt.Fprintf(b, "\n\nSmallest speedups over %s:", r.Addrs[1])
 	slowest := slices.SortedFunc(slices.Values(r.Summary), func(a, b Summary) int {
@@ -396,5 +401,9 @@ func (r *Report) writeSpeedups(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, " %s %.2fx", s.Workload, s.speedup(1).ServerTime)
 	}
-	b.WriteString(".\n")
+	if r.Rounds > 1 {
+		fmt.Fprintf(b, ".\nParentheses have the %d%% confidence interval.\n", Confidence)
+	} else {
+		b.WriteString(".\nOne round gives no confidence interval.\n")
+	}
 }

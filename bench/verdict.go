@@ -93,17 +93,32 @@ func sumOf(values []float64) (sum float64) {
 
 // totalChange compares the sums of paired samples. The interval is Student's for the differences of the pairs.
 func totalChange(before, after []float64, alpha float64) (change, low, high float64) {
-	n, base := float64(len(before)), sumOf(before)
-	mean, squares := (sumOf(after)-base)/n, 0.0
+	n, base, differences := float64(len(before)), sumOf(before), slices.Clone(after)
 	for i := range before {
-		squares += math.Pow(after[i]-before[i]-mean, 2)
+		differences[i] -= before[i]
 	}
-	margin := studentQuantile(alpha, n-1) * math.Sqrt(squares/(n-1)/n)
+	mean, margin := meanAndMargin(differences, alpha)
 	return n * mean / base, max(-1, n*(mean-margin)/base), n * (mean + margin) / base
+}
+
+// meanAndMargin returns the mean of at least two values, and half the width of its Student's interval.
+func meanAndMargin(values []float64, alpha float64) (mean, margin float64) {
+	n, squares := float64(len(values)), 0.0
+	mean = sumOf(values) / n
+	for _, v := range values {
+		squares += math.Pow(v-mean, 2)
+	}
+	return mean, studentQuantile(alpha, n-1) * math.Sqrt(squares/(n-1)/n)
 }
 
 // studentQuantile approximates the two-sided quantile of Student's t distribution.
 func studentQuantile(alpha, freedom float64) float64 {
+	switch freedom { // the approximation fails for these, which have closed forms
+	case 1:
+		return 1 / math.Tan(math.Pi*alpha/2)
+	case 2:
+		return (1 - alpha) * math.Sqrt(2/(alpha*(2-alpha)))
+	}
 	z := math.Sqrt2 * math.Erfinv(1-alpha)
 	return math.Sqrt(freedom * math.Expm1(z*z*(freedom-1.5)/math.Pow(freedom-1, 2)))
 }

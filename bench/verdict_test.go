@@ -80,7 +80,8 @@ func TestVerdictSurvivesStalls(t *testing.T) {
 }
 
 func TestStudentQuantile(t *testing.T) {
-	for _, c := range [][3]float64{{0.01, 7, 3.499}, {0.001, 19, 3.883}, {0.01, 120, 2.617}} {
+	for _, c := range [][3]float64{{0.01, 1, 63.66}, {0.01, 2, 9.925}, {0.01, 3, 5.841}, {0.01, 4, 4.604},
+		{0.01, 7, 3.499}, {0.001, 19, 3.883}, {0.01, 120, 2.617}} {
 		if got := studentQuantile(c[0], c[1]); math.Abs(got/c[2]-1) > 0.02 {
 			t.Errorf("alpha %v, %v degrees of freedom: %v, want %v", c[0], c[1], got, c[2])
 		}

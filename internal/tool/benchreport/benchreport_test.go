@@ -111,3 +111,26 @@ func TestPage(t *testing.T) {
 		t.Errorf("want one group of warnings, no idle bottleneck and no chart of one point:\n%s", page)
 	}
 }
+
+func TestPageOfTwoServers(t *testing.T) {
+	second := 1
+	r := &bench.Report{Addrs: []string{"a:1", "b:1"}, Rounds: 5,
+		Servers: []bench.Server{{Product: "evald", Version: "1"}, {Product: "Redis", Version: "8"}},
+		Summary: []bench.Summary{{Workload: "w", Servers: make([]bench.Stats, 2), Percentiles: make([][]bench.Percentile, 2),
+			Intervals: []bench.RatioInterval{{Server: 1, Metric: "p99", Ratio: 2, Low: 1.5, High: 3, Better: &second},
+				{Server: 1, Metric: "max", Ratio: 1, Low: 0.5, High: 2, Verdict: "no clear difference"}}}}}
+	wantPage(t, r, "w: evald 1 divided by Redis 8", "2.00x", "1.50x to 3.00x<br>Redis 8 is better", "0.50x to 2.00x<br>no clear difference")
+}
+
+func wantPage(t *testing.T, r *bench.Report, parts ...string) {
+	t.Helper()
+	var b strings.Builder
+	if err := WriteHTML(&b, r, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range parts {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("%q is missing in:\n%s", want, &b)
+		}
+	}
+}

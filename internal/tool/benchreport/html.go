@@ -57,9 +57,11 @@ func WriteHTML(w io.Writer, r *bench.Report, verdicts []Verdict) error {
 	rows, groups := results(r)
 	t := template.Must(template.New("").Funcs(template.FuncMap{"duration": duration, "color": color, "describe": describe,
 		"server":  func(i int) string { return serverName(r, i) },
+		"verdict": func(v bench.RatioInterval) string { return direction(r, v) },
 		"percent": func(v float64) string { return fmt.Sprintf("%.0f%%", 100*v) }}).Parse(page))
 	return t.Execute(w, map[string]any{"Report": r, "Verdicts": verdicts, "Sections": sections, "Rows": rows, "Warnings": groups,
-		"HasWaits": slices.ContainsFunc(r.Summary, func(s bench.Summary) bool { return len(s.Waits) > 0 })})
+		"Confidence": bench.Confidence,
+		"HasWaits":   slices.ContainsFunc(r.Summary, func(s bench.Summary) bool { return len(s.Waits) > 0 })})
 }
 
 func results(r *bench.Report) (rows []row, groups []warningGroup) {
@@ -95,6 +97,14 @@ func serverName(r *bench.Report, i int) string {
 		}
 	}
 	return s.Product + " " + s.Version
+}
+
+// direction is v.Verdict with the page's names for the servers.
+func direction(r *bench.Report, v bench.RatioInterval) string {
+	if v.Better == nil {
+		return v.Verdict
+	}
+	return serverName(r, *v.Better) + " is better"
 }
 
 func describe(s bench.Server) string {
