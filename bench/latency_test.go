@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +71,11 @@ func TestSummaryCoversAllRequests(t *testing.T) {
 		}
 		if m := r.Medians(s, 0); !near(m.Max, 1e3) || s.Servers[0].PerSecond != 1000 {
 			t.Errorf("medians = %+v, throughput = %v; want those of a fast round", m, s.Servers[0].PerSecond)
+		}
+		for server, want := range []string{`(?s)\n +1\.000 +0\.500000 .*\n +2000\.\d+ +1\.000000 +500 `, `\n +1\.000 +1\.000000 +500 `} {
+			if got := s.Distribution(server); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("distribution of server %d:\n%s\nwant %s", server, got, want)
+			}
 		}
 		for _, round := range r.Results {
 			if round.Detail.hists != nil {

@@ -119,6 +119,8 @@ type Summary struct {
 
 	Percentiles [][]Percentile  `json:"percentiles,omitempty"` // of all rounds, for each server
 	Intervals   []RatioInterval `json:"intervals,omitempty"`   // of Ratios
+
+	distributions []string // see Distribution
 }
 
 // Label names the workload and its target rate, if any.
@@ -128,6 +130,9 @@ func (s Summary) Label() string {
 	}
 	return fmt.Sprintf("%s @ %d/s", s.Workload, s.Rate)
 }
+
+// Distribution returns one server's latencies in HdrHistogram's percentile format (.hgrm), in milliseconds. The summary must be from Run.
+func (s Summary) Distribution(server int) string { return s.distributions[server] }
 
 // RoundsOf returns the results behind one server's entry in a summary.
 func (r *Report) RoundsOf(s Summary, server int) (rounds []Result) {
@@ -177,6 +182,9 @@ func (r *Report) Medians(s Summary, server int) Stats {
 func (s *Summary) addServer(rounds []Result, middle Stats, merged histograms) {
 	s.Servers = append(s.Servers, middle.withLatency(merged[0]))
 	s.Percentiles = append(s.Percentiles, percentiles(merged[0]))
+	var text strings.Builder
+	merged[0].PercentilesPrint(&text, 5, float64(time.Millisecond))
+	s.distributions = append(s.distributions, text.String())
 	s.Waits = append(s.Waits, sumWaits(rounds)...)
 	for i, call := range rounds[0].Detail.Calls {
 		if i == len(s.Calls) {

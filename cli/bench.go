@@ -90,6 +90,8 @@ func benchFlags() []cli.Flag {
 		&cli.BoolFlag{Name: "json", Usage: "print every round and the summary as JSON"},
 		&cli.StringFlag{Name: "save", Usage: "write the JSON report to `FILE`, for use as a baseline"},
 		&cli.StringFlag{Name: "html", Usage: "write a self-contained HTML report to `FILE`"},
+		&cli.StringFlag{Name: "hdr", Usage: "write the latencies to `FILE` in HdrHistogram's percentile format (.hgrm); " +
+			"several workloads, rates or servers get a file each"},
 		&cli.StringFlag{Name: "baseline", Usage: "compare with the JSON report in `FILE`"},
 		repeatable("threshold", "comma-separated `LIMITS`, such as p99=5ms (default with --baseline: "+defaultThresholds+")"),
 		&cli.StringFlag{Name: "max-errors", Usage: "tolerate error replies up to `PERCENT` of a round, such as 0.5%"},

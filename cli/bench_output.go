@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +26,7 @@ const defaultThresholds = "throughput=10%,p99=25%"
 type benchOutput struct {
 	json       bool
 	save, html string
+	hdr        string
 	baseline   *bench.Report
 	thresholds []benchreport.Threshold
 	maxErrors  float64 // percent
@@ -31,7 +34,7 @@ type benchOutput struct {
 
 // newBenchOutput validates the flags before the run, so that a typo does not waste a measurement.
 func newBenchOutput(c *cli.Context, o bench.Options) (b benchOutput, err error) {
-	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html")}
+	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html"), hdr: c.String("hdr")}
 	if b.maxErrors, err = parseMaxErrors(c); err != nil {
 		return b, err
 	}
@@ -72,7 +75,7 @@ func parseMaxErrors(c *cli.Context) (float64, error) {
 
 func checkReportPaths(c *cli.Context) error {
 	used := map[string]string{}
-	for _, flag := range []string{"baseline", "save", "html"} {
+	for _, flag := range []string{"baseline", "save", "html", "hdr"} {
 		if !c.IsSet(flag) {
 			continue
 		}
@@ -120,8 +123,34 @@ func (b benchOutput) write(a *App, r *bench.Report) error {
 	if b.html != "" {
 		err = errors.Join(err, files.Replace(b.html, func(f *os.File) error { return benchreport.WriteHTML(f, r, verdicts) }))
 	}
+	if b.hdr != "" {
+		err = errors.Join(err, b.writeDistributions(r, notes))
+	}
 	if err == nil && slices.ContainsFunc(verdicts, func(v benchreport.Verdict) bool { return !v.Passed }) {
 		return exitCode{code: 2, error: errors.New("benchmark threshold exceeded")}
+	}
+	return err
+}
+
+// writeDistributions writes a file for each workload, rate and server, since HdrHistogram's plotter reads one curve from a file.
+func (b benchOutput) writeDistributions(r *bench.Report, notes io.Writer) (err error) {
+	ext, punctuation := filepath.Ext(b.hdr), regexp.MustCompile(`\W+`)
+	for _, s := range r.Summary {
+		for i, addr := range r.Addrs {
+			path := strings.TrimSuffix(b.hdr, ext)
+			if len(r.Summary) > 1 {
+				path += "-" + punctuation.ReplaceAllString(strings.TrimSuffix(s.Label(), "/s"), "-")
+			}
+			if len(r.Addrs) > 1 {
+				path += fmt.Sprintf("-server%d", i+1)
+			}
+			path += ext
+			if failed := files.Replace(path, func(f *os.File) error { _, err := f.WriteString(s.Distribution(i)); return err }); failed != nil {
+				err = errors.Join(err, failed)
+			} else if path != b.hdr {
+				fmt.Fprintf(notes, "wrote %s: %s on %s\n", path, s.Label(), addr)
+			}
+		}
 	}
 	return err
 }
