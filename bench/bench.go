@@ -63,6 +63,9 @@ type Options struct {
 	Rates []int
 	// RandomArrivals spaces the requests of an open loop as independent clients would (a Poisson process), instead of evenly.
 	RandomArrivals bool
+	// Pace selects an open loop for Replay, at so many times its recorded speed: a request is due at Recorded.At / Pace.
+	// Requests defaults to the length of Replay.
+	Pace float64
 	// Duration is the length of a round, and overrides Requests. Default: 10s with Rates and without Requests.
 	Duration time.Duration
 	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run.
@@ -94,13 +97,16 @@ func (o *Options) requestsAt(rate int) int {
 	return max(1, int(math.Round(float64(rate)*o.Duration.Seconds())))
 }
 
-// ensureSchedule validates Rates and Duration. Requests becomes that of the largest round, which cleanup relies on.
+// ensureSchedule validates Rates, Pace and Duration. Requests becomes that of the largest round, which cleanup relies on.
 func (o *Options) ensureSchedule() error {
 	if o.Duration < 0 || o.Duration > 24*time.Hour {
 		return fmt.Errorf("duration is %v, want 0 to 24h", o.Duration)
 	}
 	if o.RandomArrivals && len(o.Rates) == 0 {
 		return errors.New("random arrivals need a rate")
+	}
+	if o.Pace != 0 {
+		return o.ensurePace()
 	}
 	if len(o.Rates) > 0 && o.Duration == 0 && o.Requests == 0 {
 		o.Duration = 10 * time.Second
@@ -307,7 +313,11 @@ func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
 		d.arrivals = randomArrivals(d.seed, min(d.requests, maxArrivals))
 	}
 	length := o.Duration
-	if rate > 0 {
+	if o.Pace > 0 {
+		d.paced = &pacedReplay{o.Replay, o.Pace}
+		d.end = max(o.Duration, d.paced.due(d.requests-1))
+	}
+	if d.openLoop() {
 		length = d.due(d.requests)
 		d.cutoff = length + max(length, 5*time.Second) // time to drain a backlog
 	} else if length > 0 {
@@ -414,8 +424,10 @@ type driver struct {
 	clients  int
 	timeout  time.Duration
 	seed     uint64
-	mix      generator     // replaces the bytes of tmpl in a custom workload
-	rate     int           // requests per second; 0 for a closed loop
+	mix      generator // replaces the bytes of tmpl in a custom workload
+	rate     int       // requests per second; 0 for a closed loop, or with paced
+	paced    *pacedReplay
+	end      time.Duration // of a paced round
 	arrivals []float64     // see randomArrivals; nil for even intervals
 	cutoff   time.Duration // if set, nothing is sent after it
 	tolerant bool          // error replies do not fail the round
@@ -443,7 +455,7 @@ func (d *driver) watch(report func(done, total int)) (stop func()) {
 	begun := time.Now()
 	update := func() {
 		done, total := int(d.done.Load()), d.requests
-		if d.rate == 0 && d.cutoff > 0 {
+		if !d.openLoop() && d.cutoff > 0 {
 			total = max(1, done, int(float64(done)*float64(d.cutoff)/float64(1+time.Since(begun))))
 		}
 		report(done, total)
@@ -477,7 +489,7 @@ func (d *driver) check() error {
 func (d *driver) result(workload string) Result {
 	r := Result{Workload: workload, Rate: d.rate, Requests: d.issued, Errors: d.errors, FirstError: d.problem,
 		Seconds: max(d.elapsed, d.due(d.requests)).Seconds()}
-	if d.rate > 0 {
+	if d.openLoop() {
 		r.Unsent, r.Queued, r.Lag = d.abandon(), d.queued, micros(d.lag, 99)
 	}
 	r.Stats = r.withLatency(d.hist)

@@ -264,7 +264,7 @@ func (l *loop) receive(i int, c *conn) (now time.Duration, err error) {
 		return now, nil
 	}
 	l.open--
-	if l.d.rate > 0 {
+	if l.d.openLoop() {
 		l.idle <- i
 		return now, nil
 	}

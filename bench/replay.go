@@ -1,8 +1,13 @@
 package bench
 
-// This file sends recorded requests in their order.
+// This file sends recorded requests in their order, and optionally at their pace.
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"sort"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
@@ -15,6 +20,41 @@ type Recorded struct {
 	Args []string // the command and its arguments, sent as they are
 	// At is when the request was recorded, from the first one. It never decreases.
 	At time.Duration
+}
+
+// pacedReplay is the schedule of Options.Pace.
+type pacedReplay struct {
+	requests []Recorded
+	factor   float64
+}
+
+// due returns the intended start of request i. The recording repeats after one mean interval, which keeps its rate.
+func (p pacedReplay) due(i int) time.Duration {
+	n, first := len(p.requests), p.requests[0].At
+	period := float64(p.requests[n-1].At-first) * float64(n) / float64(n-1)
+	at := float64(float64(i/n)*period) + float64(p.requests[i%n].At-first)
+	return time.Duration(min(at/p.factor, float64(maxLatency))) // no overflow
+}
+
+// ensurePace validates Pace, and sets Requests.
+func (o *Options) ensurePace() error {
+	switch {
+	case !(o.Pace > 0) || math.IsInf(o.Pace, 0):
+		return fmt.Errorf("pace is %v, want a positive factor", o.Pace)
+	case len(o.Replay) == 0 || len(o.Rates) > 0:
+		return errors.New("a pace needs a recording, and excludes a rate")
+	case o.Replay[0].At == o.Replay[len(o.Replay)-1].At:
+		return errors.New("all recorded requests have the same time, so they have no pace: use --rate")
+	}
+	p := pacedReplay{o.Replay, o.Pace}
+	o.Requests = cmp.Or(o.Requests, len(o.Replay))
+	if o.Duration > 0 {
+		o.Requests = sort.Search(maxRequests+1, func(i int) bool { return p.due(i) >= o.Duration })
+	}
+	if o.Requests > 0 && p.due(o.Requests-1) > 24*time.Hour {
+		return fmt.Errorf("a round would take over 24h at pace %v: raise --pace, or set --duration", o.Pace)
+	}
+	return nil
 }
 
 // generator makes the requests of a custom workload.

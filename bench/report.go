@@ -36,6 +36,7 @@ type Report struct {
 	Mix      string  `json:"mix,omitempty"` // see Options.Mix
 	Rates    []int   `json:"rates,omitempty"`
 	Random   bool    `json:"random_arrivals,omitempty"`
+	Pace     float64 `json:"pace,omitempty"`
 	Duration float64 `json:"duration_seconds,omitempty"` // of a round; if set, Requests is 0
 	// Warnings describe error replies, overload and generator bottlenecks. WriteText does not print them.
 	Warnings []string `json:"warnings,omitempty"`
@@ -150,7 +151,7 @@ func (r *Report) Settings() string {
 	if r.Duration > 0 {
 		length = fmt.Sprintf("%g s", r.Duration)
 	}
-	if len(r.Rates) > 0 {
+	if len(r.Rates) > 0 || r.Pace > 0 {
 		loop = "open"
 	}
 	if r.Rounds > 1 {
@@ -165,6 +166,9 @@ func (r *Report) Settings() string {
 	}
 	if r.Random {
 		text += "random arrivals, "
+	}
+	if r.Pace > 0 {
+		text += fmt.Sprintf("%gx the recorded pace, ", r.Pace)
 	}
 	return text + loop + " loop"
 }
@@ -205,7 +209,7 @@ func newReport(o Options) *Report {
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
 		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds(),
 		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup, Random: o.RandomArrivals,
-		MergedLatency: true}
+		Pace: o.Pace, MergedLatency: true}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.

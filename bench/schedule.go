@@ -3,8 +3,8 @@ package bench
 // This file decides when requests are sent and records their latency, for both drivers. Times are offsets from the
 // start of the round. The portable driver calls these methods under a mutex.
 //
-// In an open loop, request i is due at i/rate, or randomly around that, whatever the server does. It goes to the next free
-// connection, and its latency counts from when it was due. A stall therefore shows in every request that it delays.
+// In an open loop, request i is due at i/rate, randomly around that, or as it was recorded, whatever the server does. It goes to the next
+// free connection, and its latency counts from when it was due. A stall therefore shows in every request that it delays.
 
 import (
 	"math/rand/v2"
@@ -29,8 +29,16 @@ func (d *driver) newBatch(i int) batch {
 		src: numbers{rng: rand.New(rand.NewPCG(d.seed, uint64(i))), counter: &d.counter}}
 }
 
+func (d *driver) openLoop() bool { return d.rate > 0 || d.paced != nil }
+
 // due returns the intended start of request i, which is 0 in a closed loop.
 func (d *driver) due(i int) time.Duration {
+	if d.paced != nil {
+		if i == d.requests { // the pause after the last request is not part of the round
+			return d.end
+		}
+		return d.paced.due(i)
+	}
 	if d.rate == 0 {
 		return 0
 	}
@@ -65,7 +73,7 @@ func (d *driver) issue(b *batch, now time.Duration) []byte {
 		return nil
 	}
 	n := min(d.tmpl.n, d.requests-d.issued)
-	if d.rate > 0 {
+	if d.openLoop() {
 		n = d.pace(b, n, now)
 	}
 	b.next, b.waiting, b.sent = d.issued, n, now
@@ -103,12 +111,12 @@ func (d *driver) pace(b *batch, limit int, now time.Duration) (n int) {
 func (d *driver) complete(b *batch, n int, now time.Duration) {
 	d.done.Add(int64(n))
 	step := n
-	if d.rate > 0 || d.calls != nil {
+	if d.openLoop() || d.calls != nil {
 		step = 1
 	}
 	for ; n > 0; n -= step {
 		start := b.sent
-		if d.rate > 0 {
+		if d.openLoop() {
 			start = d.due(b.next)
 		}
 		d.observe(start, now, step)

@@ -74,6 +74,8 @@ func benchFlags() []cli.Flag {
 		&cli.BoolFlag{Name: "evalsha", Usage: "call the --pattern functions with EVALSHA instead of FCALL"},
 		repeatable("rate", "open loop at `RATE` requests/s in total; A,B,C or FROM..TO:STEP runs a sweep"),
 		&cli.BoolFlag{Name: "random-arrivals", Usage: "with --rate, space the requests randomly (Poisson) instead of evenly"},
+		&cli.Float64Flag{Name: "pace", Usage: "with --monitor, open loop at `FACTOR` times the recorded speed; 1 is as recorded",
+			DefaultText: "no pauses"},
 		&cli.DurationFlag{Name: "duration", Usage: "`TIME` per round, instead of --requests", DefaultText: "10s with --rate"},
 		&cli.IntFlag{Name: "requests", Usage: "requests per workload and round", Value: 100_000},
 		&cli.IntFlag{Name: "clients", Usage: "number of connections", Value: 50},
@@ -198,13 +200,16 @@ func (a *App) benchServers(c *cli.Context, o *bench.Options) (*endpoint, error) 
 func benchOptions(c *cli.Context) (o bench.Options, err error) {
 	for _, pair := range [][2]string{{"script", "pattern"}, {"function", "pattern"}, {"command", "pattern"},
 		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"}, {"keep", "flush"},
-		{"monitor", "script"}, {"monitor", "function"}, {"monitor", "command"}, {"monitor", "pattern"}} {
+		{"monitor", "script"}, {"monitor", "function"}, {"monitor", "command"}, {"monitor", "pattern"}, {"pace", "rate"}} {
 		if c.IsSet(pair[0]) && c.IsSet(pair[1]) && c.String(pair[1]) != "" {
 			return o, fmt.Errorf("--%s and --%s are mutually exclusive", pair[0], pair[1])
 		}
 	}
 	if c.IsSet("dir") && !c.IsSet("monitor") {
 		return o, errors.New("--dir requires --monitor")
+	}
+	if c.IsSet("pace") && (!c.IsSet("monitor") || !(c.Float64("pace") > 0)) {
+		return o, errors.New("--pace requires --monitor, and a positive factor")
 	}
 	if c.Bool("flush") && !c.IsSet("monitor") && !c.IsSet("against") {
 		return o, errors.New("--flush requires --monitor or --against")
@@ -213,7 +218,7 @@ func benchOptions(c *cli.Context) (o bench.Options, err error) {
 		return o, errors.New("--setup and --teardown take one file each")
 	}
 	o = bench.Options{Warmup: c.Bool("warmup"), Keep: c.Bool("keep"), Seed: c.Uint64("seed"), EvalSHA: c.Bool("evalsha"),
-		Duration: c.Duration("duration"), Timeout: c.Duration("timeout"), Flush: c.Bool("flush")}
+		Duration: c.Duration("duration"), Timeout: c.Duration("timeout"), Flush: c.Bool("flush"), Pace: c.Float64("pace")}
 	// In Options, 0 selects the default. On the command line it is an error.
 	for name, value := range map[string]*int{"clients": &o.Clients, "pipeline": &o.Pipeline, "requests": &o.Requests,
 		"rounds": &o.Rounds, "keyspace": &o.Keyspace, "data-size": &o.DataSize} {

@@ -50,7 +50,7 @@ func (a *App) earlierVersion(c *cli.Context, o bench.Options) (bench.Options, er
 
 // benchAgainst compares two versions. Without --addr it uses a server in this process.
 func (a *App) benchAgainst(c *cli.Context, old, changed bench.Options) error {
-	for _, flag := range []string{"rate", "duration", "baseline", "save", "html", "hdr", "keep", "warmup"} {
+	for _, flag := range []string{"rate", "pace", "duration", "baseline", "save", "html", "hdr", "keep", "warmup"} {
 		if c.IsSet(flag) {
 			return fmt.Errorf("--against and --%s are mutually exclusive", flag)
 		}

@@ -35,6 +35,14 @@ func TestThresholds(t *testing.T) {
 	}
 }
 
+func TestBaselineNeedsTheSamePace(t *testing.T) {
+	for pace, ok := range map[float64]bool{0: false, 1: false, 2: true} {
+		if err := Comparable(&bench.Report{Pace: 2}, bench.Options{Pace: pace}); (err == nil) != ok {
+			t.Errorf("pace %v against 2: got %v", pace, err)
+		}
+	}
+}
+
 func TestLayout(t *testing.T) {
 	var l line
 	l.add(1, 10, "")

@@ -84,6 +84,9 @@ func Comparable(baseline *bench.Report, o bench.Options) error {
 	if now := fmt.Sprintf(format, o.Clients, o.Pipeline, o.Keyspace, o.DataSize); now != before {
 		return fmt.Errorf("the baseline used %s, but this run uses %s", before, now)
 	}
+	if baseline.Pace != o.Pace {
+		return fmt.Errorf("the baseline used --pace %g, but this run uses --pace %g (0 means none)", baseline.Pace, o.Pace)
+	}
 	if now := o.Mix(); now != baseline.Mix && now != "" && baseline.Mix != "" { // otherwise Check compares the names
 		return fmt.Errorf("the baseline used the mix %q, but this run uses %q", baseline.Mix, now)
 	}
