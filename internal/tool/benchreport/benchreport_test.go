@@ -96,7 +96,7 @@ func TestPage(t *testing.T) {
 			s.Busy = 0.03
 			r.Results = append(r.Results, bench.Result{Workload: name, Rate: 1000, Round: i + 1, Requests: 1, Seconds: 1, Stats: s,
 				GeneratorBound: true, Lag: 400, Detail: &bench.Detail{Percentiles: []bench.Percentile{{Percent: 99, Latency: s.P99}},
-					Timeline: []bench.Interval{{Latency: bench.Latency{P99: s.P99}}}}})
+					Timeline: []bench.Interval{{Latency: bench.Latency{P99: s.P99, Max: 1.05 * s.Max}}}}})
 		}
 		r.Summary = append(r.Summary, bench.Summary{Workload: name, Rate: 1000, Servers: []bench.Stats{{PerSecond: 800, P99: 250, Max: 9000}},
 			Percentiles: [][]bench.Percentile{{{Percent: 99, Latency: 250}}}})
@@ -108,7 +108,7 @@ func TestPage(t *testing.T) {
 	rest := b.String()
 	for _, want := range []string{"4 March 2026, 05:06", "Valkey 9.1.0, appendfsync everysec", ">800<", `"Max">9 ms<`,
 		"<h2 id=\"warnings\">", "woke up late", "w @ 1000/s on Valkey", "x @ 1000/s on Valkey", "target rate not reached", "800 requests/s",
-		"GET &lt;user&gt;:%{zipf}", "p99: 250 µs", "max: 9 ms", "Round 3"} {
+		"GET &lt;user&gt;:%{zipf}", "max at 0 s of round 1: 9 ms", "p99: 250 µs", "max: 9 ms", "Round 3"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("%q is missing or out of order in:\n%s", want, b.String())

@@ -146,26 +146,30 @@ func sweepCharts(r *bench.Report, workload string) (charts []*chart) {
 	return charts
 }
 
-// roundCharts plots the percentiles of all requests, as the table has them, and the course of every round.
+// roundCharts plots the percentiles of all requests, as the table has them, and the course of every round. A stall delays only one
+// request per connection of a closed loop, so only the maximum shows it.
 func roundCharts(r *bench.Report, s bench.Summary) []*chart {
 	curve := &chart{Title: "Latency by percentile", Axis: "percentile", Radius: 2, nines: true}
-	history := &chart{Title: "Latency over time: p99 (solid), p50 (dashed)", Axis: "request start, seconds", Radius: 1.5}
+	worst := &chart{Title: "Latency over time: maximum", Axis: "request start, seconds", Radius: 2}
 	if r.Rounds > 1 {
-		curve.Title, history.Axis = "Latency by percentile: all rounds together", "seconds, one round after the other"
+		curve.Title, worst.Axis = "Latency by percentile: all rounds together", "seconds, one round after the other"
 	}
+	history := &chart{Title: "Latency over time: p99 (solid), p50 (dashed)", Axis: worst.Axis, Radius: 1.5}
 	for server := range r.Addrs {
 		curve.Lines = append(curve.Lines, percentileCurve(s, server))
 		offset := 0.0
 		for _, round := range r.RoundsOf(s, server) {
-			p99, p50 := line{Server: server}, line{Server: server, Dashed: true}
+			top, p99, p50 := line{Server: server}, line{Server: server}, line{Server: server, Dashed: true}
 			for _, w := range round.Detail.Timeline {
-				p99.add(offset+w.Start, w.P99, fmt.Sprintf("p99 at %.4g s of round %d", w.Start, round.Round))
-				p50.add(offset+w.Start, w.P50, fmt.Sprintf("p50 at %.4g s of round %d", w.Start, round.Round))
+				when := fmt.Sprintf(" at %.4g s of round %d", w.Start, round.Round)
+				top.add(offset+w.Start, min(w.Max, round.Max), "max"+when) // a window rounds up by as much as 7%
+				p99.add(offset+w.Start, min(w.P99, round.Max), "p99"+when)
+				p50.add(offset+w.Start, min(w.P50, round.Max), "p50"+when)
 			}
-			history.Lines, offset = append(history.Lines, p99, p50), offset+round.Seconds
+			worst.Lines, history.Lines, offset = append(worst.Lines, top), append(history.Lines, p99, p50), offset+round.Seconds
 		}
 	}
-	return []*chart{curve.layout(), history.layout()}
+	return []*chart{worst.layout(), history.layout(), curve.layout()}
 }
 
 // percentileCurve ends at the maximum.
