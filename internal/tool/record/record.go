@@ -29,6 +29,8 @@ const (
 	maxLead = 1 << 30
 )
 
+var errLost = errors.New("the connection was lost")
+
 // Options describe a recording.
 type Options struct {
 	Dial     func(context.Context) (net.Conn, error)
@@ -54,9 +56,7 @@ type Recording struct {
 	blocked map[string]string // the commands in which clients were waiting when MONITOR started, by address
 
 	monitor net.Conn
-	began   time.Time    // of the part that is kept
-	limit   atomic.Int64 // size of the spool at which it ends; 0 until the snapshot is taken
-	size    atomic.Int64
+	began   time.Time   // of the part that is kept
 	reached atomic.Bool // the spool has the marker that follows the snapshot
 	stop    atomic.Bool
 	timer   *time.Timer
@@ -101,8 +101,8 @@ func Capture(ctx context.Context, o Options) (_ *Recording, err error) {
 		case <-tick.C:
 			o.Progress("traffic, s", int(time.Since(r.began).Seconds()), int(o.Duration.Seconds()))
 		case err := <-ended:
-			if lost := (net.Error)(nil); errors.As(err, &lost) && r.reached.Load() {
-				r.Lacks = append(r.Lacks, fmt.Sprintf("the end of the traffic: MONITOR stopped early (%v)", err))
+			if errors.Is(err, errLost) && r.reached.Load() {
+				r.Lacks = append(r.Lacks, fmt.Sprintf("the end of the traffic: %v", err))
 			} else if err != nil {
 				return nil, fmt.Errorf("MONITOR: %w", err)
 			}
@@ -111,10 +111,9 @@ func Capture(ctx context.Context, o Options) (_ *Recording, err error) {
 	}
 }
 
-// begin starts the limits of time and size. The snapshot may still be on its way.
+// begin starts the part that is kept. The snapshot has been taken, but may still be on its way.
 func (r *Recording) begin() error {
 	r.began, r.timer = time.Now(), time.AfterFunc(r.Duration, r.end)
-	r.limit.Store(r.size.Load() + r.MaxBytes)
 	return r.mark(afterSnapshot)
 }
 
@@ -131,31 +130,31 @@ func (r *Recording) end() {
 func (r *Recording) follow(in *bufio.Reader) error {
 	defer r.monitor.Close()
 	out := bufio.NewWriterSize(r.spool, 1<<20)
-	for {
+	for size := int64(0); ; { // since the spool's start, and then since the snapshot
 		line, err := in.ReadString('\n')
-		if err != nil && r.reached.Load() && r.stop.Load() {
+		reached := r.reached.Load()
+		if err != nil && reached && r.stop.Load() {
 			return out.Flush()
 		} else if err != nil {
-			return cmp.Or(out.Flush(), error(&net.OpError{Op: "read", Net: "tcp", Err: respclient.RootCause(err)}))
+			return cmp.Or(out.Flush(), fmt.Errorf("%w: %w", errLost, respclient.RootCause(err)))
 		}
 		line = strings.TrimSpace(strings.TrimPrefix(line, "+")) + "\n"
-		size, limit := r.size.Load()+int64(len(line)), r.limit.Load()
-		if r.reached.Load() && (size > limit || r.stop.Load()) && !strings.Contains(line[:min(len(line), 40)], " "+monitorlog.ScriptClient+"] ") {
+		size += int64(len(line))
+		ofScript := strings.Contains(line[:min(len(line), 40)], " "+monitorlog.ScriptClient+"] ")
+		switch {
+		case reached && (size > r.MaxBytes || r.stop.Load()) && !ofScript:
 			return out.Flush()
-		}
-		if limit == 0 && size > maxLead {
-			out.Reset(r.spool)
-			if size, err = int64(len(line)), r.spool.Truncate(0); err != nil {
-				return err
-			}
-		}
-		if _, err := out.WriteString(line); err != nil {
-			return errors.New(err.Error()) // no error of the network
-		}
-		if r.size.Store(size); !r.reached.Load() && strings.Contains(line, r.token+afterSnapshot) {
+		case !reached && strings.Contains(line, r.token+afterSnapshot):
+			size = 0
 			if r.reached.Store(true); r.stop.Load() {
 				r.end()
 			}
+		case !reached && size > maxLead:
+			out.Reset(r.spool)
+			size, err = 0, r.spool.Truncate(0)
+		}
+		if _, failed := out.WriteString(line); cmp.Or(err, failed) != nil {
+			return cmp.Or(err, failed)
 		}
 	}
 }
