@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/tool/migrate"
@@ -31,6 +33,13 @@ func (v *Verifier) quote(text string) string {
 		digits := len(strings.TrimLeft(strings.Replace(text, ".", "", 1), "-0"))
 		if f, err := strconv.ParseFloat(text, 64); err == nil && (digits == 16 || digits == 17 || strings.Contains(text, "e")) {
 			text = strconv.FormatFloat(f, 'f', -1, 64)
+		}
+	}
+	if !v.VirtualTime && (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) { // cjson.encode has the order of a hash table
+		sorted, err := jsontext.AppendFormat(nil, []byte(text), jsontext.ReorderRawObjects(true), jsontext.PreserveRawStrings(true),
+			jsontext.AllowInvalidUTF8(true))
+		if err == nil && len(sorted) == len(text) {
+			text = string(sorted)
 		}
 	}
 	return reply.Quote(text)

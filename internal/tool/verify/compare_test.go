@@ -60,6 +60,18 @@ func TestEqualDoubles(t *testing.T) {
 	}
 }
 
+func TestJSONMembersHaveNoOrder(t *testing.T) {
+	const source = `redis.call('HSET', 'k', 'f', '{"a":1,"b":[1,2]}', 'g', 1) return redis.call('HGETALL', 'k')`
+	for second, differs := range map[string]bool{`'g', 1, 'f', '{"b":[1,2],"a":1}'`: false, `'g', 1, 'f', '{"b":[2,1],"a":1}'`: true,
+		`'f', '{"a":1.0,"b":[1,2]}', 'g', 1`: true, `'f', '{"a": 1,"b":[1,2]}', 'g', 1`: true} {
+		p := newPair(t)
+		p.eval(source, `'f', '{"a":1,"b":[1,2]}', 'g', 1`, second)
+		if r, report := p.finish(); r.Differs() != differs || differs && !strings.Contains(report, "the reply differs") {
+			t.Errorf("%s:\n%s", second, report)
+		}
+	}
+}
+
 func TestErrorsMayMove(t *testing.T) {
 	for _, code := range []string{"error('no')", "redis.call('INCRBY', 'k', 'x')", "redis.call('SET', 'k', select(2, pcall(error, 'no', 2)))"} {
 		p := newPair(t)

@@ -12,11 +12,22 @@ local tape = replaying and cmsgpack.unpack(input) or {}
 local positions, cause, gap, margin = {}, '', 0, 0
 local kinds = KINDS
 
-local function sorted(list, width)
+local function sorted(list)
   local items = {}
-  for i = 1, #list, width do items[#items + 1] = cmsgpack.pack(unpack(list, i, i + width - 1)) end
+  for i, item in ipairs(list) do items[i] = cmsgpack.pack(item) end
   table.sort(items)
   return table.concat(items)
+end
+
+-- Reports whether two replies to HGETALL have the same fields. The other one then has this server's values, in its own order.
+local function takeOrder(own, other)
+  local values = {}
+  for i = 1, #own, 2 do values[own[i]] = own[i + 1] end
+  for i = 1, #other, 2 do
+    other[i + 1] = values[other[i]]
+    if not other[i + 1] then return false end
+  end
+  return true
 end
 
 -- Reports whether two times may stand for each other. The caller of the script checks the gap, in milliseconds.
@@ -89,11 +100,11 @@ local function explain(kind, own, other)
   if isList and (#own ~= #other or #own == 0) then return end
   if kind == 'seconds' or kind == 'millis' then return near(own, other, kind == 'seconds' and 1000 or 1) and 'time' end
   if kind == 'random' then return 'randomness' end
-  if kind == 'first page' and own[1] == '0' and other[1] == '0' then return sorted(own[2], 1) == sorted(other[2], 1) and 'order' end
+  if kind == 'first page' and own[1] == '0' and other[1] == '0' then return sorted(own[2]) == sorted(other[2]) and 'order' end
   if kind == 'first page' or kind == 'scan' then return 'order' end
   if kind == 'pending' then return sameEntries(own, other) and 'time' end
-  local width = kind == 'pairs' and 2 or kind == 'set' and 1
-  return width and sorted(own, width) == sorted(other, width) and 'order'
+  if kind == 'pairs' then return takeOrder(own, other) and 'order' end
+  return kind == 'set' and sorted(own) == sorted(other) and 'order'
 end
 
 -- Removes the members that the first server's SPOP chose, if this one could have chosen them.
