@@ -234,8 +234,8 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return report, err
 }
 
-func runAll(ctx context.Context, o Options, loads []workload) (_ *Report, err error) {
-	report := newReport(o)
+func runAll(ctx context.Context, o Options, loads []workload) (report *Report, err error) {
+	report = newReport(o)
 	report.describeLoad(o, loads)
 	for _, lib := range o.Libraries {
 		report.Libraries = append(report.Libraries, lib.Name)
@@ -262,7 +262,11 @@ func runAll(ctx context.Context, o Options, loads []workload) (_ *Report, err er
 		}
 		o.Dial = data.dial
 		if o.LoadData != nil && !o.Keep {
-			defer func() { err = cmp.Or(err, data.reset(context.WithoutCancel(ctx))) }()
+			defer func() {
+				if err = cmp.Or(err, data.reset(context.WithoutCancel(ctx))); data.left && report != nil {
+					report.Warnings = append(report.Warnings, "the keys of the run were not deleted, since another client may have written some")
+				}
+			}()
 		}
 	}
 	for _, load := range loads {

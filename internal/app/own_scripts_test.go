@@ -3,8 +3,6 @@ package app
 // Tests of the recipes, and of the page for people who have scripts already.
 
 import (
-	"crypto/sha1"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,8 +44,10 @@ func TestBringYourScripts(t *testing.T) {
 	}
 	dir, addr := t.TempDir(), proctest.FreeAddr(t)
 	port := func(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
-	const compare = "bench --monitor traffic.log --dir lua --against old"
-	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), "--for 1s", "--for 1ms",
+	source := proctest.FreeAddr(t)
+	const compare = "--against traffic/scripts"
+	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), " 10s", " 2s", "--pace 1", "--pace 100",
+		"redis.example.com:6379", source+" --max-mb 1",
 		compare, compare+" --rounds 8 --requests 1000 --threshold run=1000%") // timings are not tested
 	save := func(name, text string) {
 		os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755)
@@ -61,9 +61,20 @@ func TestBringYourScripts(t *testing.T) {
 		switch {
 		case block[2] == "lua":
 			save(luaFile.FindStringSubmatch(block[1])[1], text)
-		case strings.Contains(text, "MONITOR"):
+		case strings.HasPrefix(text, "evald record"):
 			flat, _ := exec.Command("evald", "flatten", filepath.Join(dir, "lua/take.lua")).Output()
-			save("traffic.log", fmt.Sprintf("OK\n1.1 [0 a:1] \"evalsha\" \"%x\" \"1\" \"k\" \"1\"\n1.2 [0 lua] \"GET\" \"k\"\n", sha1.Sum(flat)))
+			startProgram(t, dir, "serve", "--addr", source, "--in-memory").until("Ready to accept")
+			proctest.Dial(t, source).Do("SET stock 1000000000")
+			client, done := proctest.DialClient(t, source), make(chan bool)
+			go func() {
+				defer close(done)
+				for err := error(nil); err == nil; {
+					_, err = client.Do("EVAL", string(flat), "1", "stock", "1")
+				}
+			}()
+			printed.WriteString(evaldIn(t, dir, 0, strings.Fields(text)[1:]...))
+			client.Close()
+			<-done
 		case strings.HasPrefix(text, "evald serve"):
 			startProgram(t, dir, strings.Fields(text)[1:]...).until("Ready to accept")
 		case block[2] == "sh":
@@ -74,8 +85,8 @@ func TestBringYourScripts(t *testing.T) {
 			}
 		}
 	}
-	for _, want := range []string{"1 passed", "99% interval", "1 commands to replay, 1 skipped", "script take is new", "dist/take.lua",
-		"name\ntake\n", "take was not called", "1 script, 0 new", "2 calls probed", "0 of 1 calls and"} {
+	for _, want := range []string{"1 passed", "99% interval", "commands to replay", "script take is new", "dist/take.lua",
+		"name\ntake\n", "return redis.call('DECRBY'", "1 script; the log begins exactly", "2 calls probed", "(100%) issued"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the steps did not print %q:\n%s", want, &printed)
 		}
