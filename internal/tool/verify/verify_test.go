@@ -116,3 +116,29 @@ func TestExpiryOnOneSide(t *testing.T) {
 		t.Errorf("want one call that is not compared:\n%s", text)
 	}
 }
+
+// The second side's clock moves on by 3 ms between two calls.
+func TestResultsThatDependOnTheLag(t *testing.T) {
+	const pending = "redis.call('XGROUP', 'CREATE', 'k', 'g', 0, 'MKSTREAM') redis.call('XADD', 'k', 1, 'f', 'v') " +
+		"redis.call('XREADGROUP', 'GROUP', 'g', 'a', 'STREAMS', 'k', '>')"
+	for _, c := range [][2]string{
+		{"redis.call('SET', 'k', 1, 'PX', 9000)", "return redis.call('PEXPIRE', 'k', 9000, 'GT')"},
+		{pending, "return redis.call('XAUTOCLAIM', 'k', 'g', 'b', 2, 0)"},
+		{pending, "redis.call('XCLAIM', 'k', 'g', 'b', 2, 1)"},
+		{"redis.call('HSET', 'k', 1, 1, 2, 2) redis.call('HPEXPIRE', 'k', 2, 'FIELDS', 1, 1)", "return redis.call('HLEN', 'k')"},
+	} {
+		p := newPair(t)
+		p.eval(c[0], "", "")
+		p.servers[1].Advance(3 * time.Millisecond)
+		p.eval(c[1], "", "")
+		if r, text := p.finish(); r.Differs() {
+			t.Errorf("%s:\n%s", c[1], text)
+		}
+	}
+	p := newPair(t)
+	p.eval(pending, "", "")
+	p.eval("return redis.call('XAUTOCLAIM', 'k', 'g', 'b', 9000, 0), 1", "), 1", ")[1]")
+	if r, text := p.finish(); !r.Differs() {
+		t.Errorf("an entry that is far from idle excuses a difference:\n%s", text)
+	}
+}
