@@ -78,7 +78,7 @@ func (h *replicationHost) Mark() int                                { return h.p
 func (h *replicationHost) Unwind(mark int)                          { h.pushes.drop(mark) }
 
 func (h *replicationHost) ShowSnapshot(replica replication.Conn) {
-	h.monitors.snapshot((*conn)(replica.(*replicaConn)))
+	h.monitors.snapshot((*conn)(replica.(*replicaConn)), h.preempt.depth)
 }
 
 func (h *replicationHost) UnblockWriters() {

@@ -68,3 +68,33 @@ func TestCommandsThatRunAgainAreToldOfOnce(t *testing.T) {
 		t.Errorf("the log has the script's line %d times, want once", n)
 	}
 }
+
+func TestMonitorShowsWhoseScriptResumes(t *testing.T) {
+	s := startServer(t, nil)
+	monitor, c := newWire(t, s.Dial()), newWire(t, s.Dial())
+	monitor.expect("MONITOR", "OK")
+	slow := startSlow(t, s, "redis.call('SET', 'mine', 1)", "redis.call('DEL', 'mine')")
+	c.expect(`EVAL "return redis.call('INCR', 'free')" 0`, "1")
+	slow.end()
+	c.expect("ECHO last", `"last"`)
+	var client, owner string // of the last line that names one, and of the script's first command
+	resumed := 0
+	for line := monitor.read(); !strings.Contains(line, "last"); line = monitor.read() {
+		switch words := strings.Fields(line); {
+		case words[2] != "lua]":
+			client = line
+		case words[3] == `"resume"`:
+			client, resumed = owner, resumed+1
+			if !strings.Contains(owner, " "+strings.Trim(words[4], `"`)+"] ") {
+				t.Errorf("%s does not name the client of %s", line, owner)
+			}
+		case words[3] == `"SET"`:
+			owner = client
+		case words[3] == `"DEL"` && client != owner, words[3] == `"INCR"` && client == owner:
+			t.Errorf("%s seems to belong to %s", line, client)
+		}
+	}
+	if resumed == 0 {
+		t.Error("no script resumes")
+	}
+}
