@@ -264,7 +264,7 @@ func runAll(ctx context.Context, o Options, loads []workload) (report *Report, e
 		if o.LoadData != nil && !o.Keep {
 			defer func() {
 				if err = cmp.Or(err, data.reset(context.WithoutCancel(ctx))); data.left && report != nil {
-					report.Warnings = append(report.Warnings, "the keys of the run were not deleted, since another client may have written some")
+					report.Warnings = append(report.Warnings, "keys that another client may have written were not deleted")
 				}
 			}()
 		}

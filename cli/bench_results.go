@@ -79,7 +79,8 @@ func (a *App) requireSameResults(c *cli.Context, versions [2]bench.Options) erro
 		now := time.Now().UnixMicro()
 		return o.EachRequest(func(r bench.Recorded) error {
 			n++
-			request := &monitorlog.Request{Line: n, Micros: now + int64(n), Args: r.Args, Script: monitorlog.Script{Name: o.Calls[r.Call].Name}}
+			request := &monitorlog.Request{Line: n, Micros: now + int64(n), Args: r.Args,
+				Script: monitorlog.Script{Name: o.Calls[r.Call].Name}}
 			call := verify.Call{Request: request, Sources: [2]string{versions[0].Calls[r.Call].Script, o.Calls[r.Call].Script}}
 			if call.IsScript() && (call.Name() == "eval" || call.Name() == "eval_ro") {
 				call.Sources = [2]string{r.Args[1], r.Args[1]}

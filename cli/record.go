@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -21,6 +22,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/tool/record"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/tool/scriptdump"
 	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/wire/reply"
@@ -32,8 +34,8 @@ func (a *App) recordCommand() *cli.Command {
 		Name:      "record",
 		Usage:     "save a snapshot of a running server, the traffic that follows and its scripts, for verify and bench",
 		ArgsUsage: "DIR",
-		Description: "Creates DIR, which only you can read: it has the server's data. No data on the server is changed, but MONITOR and the\n" +
-			"snapshot slow it down. Ctrl-C ends the recording early, and keeps it.\n" +
+		Description: "Creates DIR, which only you can read: it has the server's data. That data is not changed, but MONITOR and\n" +
+			"the snapshot slow it down. After the snapshot, Ctrl-C ends the recording early and keeps it.\n" +
 			"The exit status is 1 if the recording lacks something, such as the text of a script.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the Redis, Valkey or evald server: " + addressForms, Value: defaultAddr},
@@ -70,19 +72,20 @@ func (a *App) record(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	_ = syscall.Rmdir(dir) // if it is empty
 	if err := os.Mkdir(dir, 0o700); errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("%s already exists: name a new directory", dir)
 	} else if err != nil {
 		return err
 	}
-	r, calls, err := a.capture(c, e, dir, own)
+	r, traffic, err := a.capture(c, e, dir, own)
 	if err != nil {
 		if os.RemoveAll(dir); c.Context.Err() != nil {
 			return errInterrupted
 		}
 		return err
 	}
-	fmt.Fprintf(a.Out, "%s: %s and %s; %s\n", dir, number(calls, "command"), number(len(r.Scripts), "script"), reply.Harmless(r.Seam))
+	fmt.Fprintf(a.Out, "%s: %s, %s; %s\n", dir, traffic, number(len(r.Scripts), "script"), reply.Harmless(r.Seam))
 	for _, what := range r.Lacks {
 		fmt.Fprintln(a.Err, "missing:", reply.Harmless(what))
 	}
@@ -102,10 +105,11 @@ func (a *App) recordedNode(ctx context.Context, e endpoint) (endpoint, error) {
 		return e, err
 	}
 	info := reply.ParseInfo(v.String())
-	if info.Int("cluster_enabled") != 0 {
+	if shards, _ := e.shards(ctx); shards != nil || remote.IsRedisCluster(info) {
 		fmt.Fprintf(a.Err, "warning: only the shard of %s is recorded\n", e.addr)
 	}
 	if info["link_state"] == "follower" || info["role"] == "slave" && info["link_state"] == "none" {
+		fmt.Fprintf(a.Err, "%s is a follower, whose commands run on the Raft leader\n", e.addr)
 		return e.at(net.JoinHostPort(info["master_host"], info["master_port"])), nil
 	} else if info["role"] == "slave" {
 		fmt.Fprintf(a.Err, "warning: %s is a replica, which sees the writes of its primary's scripts, but not their calls\n", e.addr)
@@ -113,7 +117,7 @@ func (a *App) recordedNode(ctx context.Context, e endpoint) (endpoint, error) {
 	return e, nil
 }
 
-func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Project) (_ *record.Recording, calls int, _ error) {
+func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Project) (_ *record.Recording, traffic string, _ error) {
 	output, erase := a.progressOutput()
 	defer erase()
 	output.Out = io.Discard
@@ -128,14 +132,15 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 	fmt.Fprintf(a.Err, "recording %s for %v\n", e.addr, o.Duration)
 	r, err := record.Capture(c.Context, o)
 	if err != nil {
-		return nil, 0, err
+		return nil, "", err
 	}
 	defer r.Close()
 	before, after := r.Traffic()
 	log, err := monitorlog.Survey(after, o.Commands, maxSurveyed)
 	if err != nil {
-		return nil, 0, err
+		return nil, "", err
 	}
+	calls := 0
 	for _, n := range log.Databases {
 		calls += n
 	}
@@ -146,13 +151,14 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 	defer cancel()
 	loads, err := a.recordLibraries(ctx, e, r)
 	if err != nil {
-		return nil, 0, err
+		return nil, "", err
 	}
 	texts, err := a.recordScripts(ctx, e, r, log, before, own)
 	if err != nil {
-		return nil, 0, err
+		return nil, "", err
 	}
-	return r, calls, r.Write(append(loads, texts...))
+	traffic = fmt.Sprintf("%s in %.1f s", number(calls, "command"), float64(log.End-log.Start)/1e6)
+	return r, traffic, r.Write(append(loads, texts...))
 }
 
 // recordLibraries writes the function libraries, and returns the commands that load them.

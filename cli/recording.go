@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -78,6 +79,9 @@ func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
 	if r.Code = verify.NewCode(r.Contents, dirs, manifest.Scripts); manifest.Format != 0 && !manifest.Exact {
 		r.Notes = append(r.Notes, manifest.Seam)
 	}
+	for _, what := range manifest.Lacks {
+		r.Notes = append(r.Notes, "the recording lacks "+what)
+	}
 	return r, nil
 }
 
@@ -132,6 +136,9 @@ func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import,
 		}
 	}
 	if err := o.File(ctx, r.snapshot, nil); err != nil {
+		if problem, _, found := strings.Cut(err.Error(), "; use a target"); found { // the rest is about the flags of import
+			err = errors.New(problem + ": use a server that is as new as the recorded one, and has its modules")
+		}
 		return fmt.Errorf("load the snapshot into %s: %w", o.To.Addr, cmp.Or(ctx.Err(), err))
 	}
 	return nil

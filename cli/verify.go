@@ -159,6 +159,7 @@ func (a *App) startVerifier(ctx context.Context, s *verifySides, r *recording, o
 			if s.VirtualTime {
 				now = time.UnixMicro(r.Start)
 			}
+			s.Delay = now.UnixMicro() - r.Start
 			if err := a.loadSnapshot(ctx, r, transfer.Import{Output: output, To: e.transferServer()}, now, false); err != nil {
 				return nil, err
 			}

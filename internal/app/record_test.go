@@ -167,3 +167,23 @@ func TestRecordOnPeers(t *testing.T) {
 		})
 	}
 }
+
+func TestRecordThroughAFailover(t *testing.T) {
+	dir, addr, other := t.TempDir(), proctest.FreeAddr(t), proctest.FreeAddr(t)
+	startProgram(t, dir, "serve", "--addr", addr, "--in-memory").until("Ready to accept")
+	startProgram(t, dir, "serve", "--addr", other, "--in-memory").until("Ready to accept")
+	admin, output := proctest.Dial(t, addr), make(chan []byte)
+	go func() {
+		out, _ := exec.Command("evald", "record", "--addr", addr, "--for", "1h", filepath.Join(dir, "r")).CombinedOutput()
+		output <- out
+	}()
+	testwait.For(t, "the snapshot", func() bool {
+		info, err := os.Stat(filepath.Join(dir, "r/snapshot.rdb"))
+		return err == nil && info.Size() > 0
+	})
+	admin.Do("SET k v")
+	admin.Do("REPLICAOF " + strings.Replace(other, ":", " ", 1))
+	const lack = "the end of the traffic: there was a failover"
+	wantText(t, string(<-output), "missing: "+lack)
+	wantText(t, evaldIn(t, dir, 0, "verify", "--recording", "r"), "warning: the recording lacks "+lack)
+}

@@ -88,7 +88,7 @@ func Comparable(baseline *bench.Report, o bench.Options) error {
 		return fmt.Errorf("the baseline used --pace %g, but this run uses --pace %g (0 means none)", baseline.Pace, o.Pace)
 	}
 	if now := o.Mix(); now != baseline.Mix && now != "" && baseline.Mix != "" { // otherwise Check compares the names
-		return fmt.Errorf("the baseline used the mix %q, but this run uses %q", baseline.Mix, now)
+		return fmt.Errorf("the baseline used the mix %q, but this run uses %q: save a new one", baseline.Mix, now)
 	}
 	return nil
 }

@@ -33,6 +33,9 @@ const (
 	CallbackClient = "callback:0"
 )
 
+// resumes begins a line in which evald names the client whose preempted script issues the next commands.
+const resumes = "resume"
+
 // Key is a key in a database.
 type Key struct {
 	DB   int
@@ -48,7 +51,7 @@ type Request struct {
 	Script   Script // of EVAL and EVALSHA; zero if its text is unknown
 	Touched  []Key  // by the commands that it issued when it was recorded
 	Issued   *Trace // those commands; nil unless it calls a script or function, and the log has such lines
-	// WaitsUntil is when a blocking pop gives up, in Unix microseconds, and 0 for other commands. MONITOR shows a pop when it begins to wait.
+	// WaitsUntil is when a blocking pop gives up, in Unix microseconds. It is 0 for other commands.
 	WaitsUntil int64
 
 	sha    string
@@ -129,7 +132,7 @@ type Trace struct {
 
 // Add appends a command. A replay answers TIME itself, and may need several attempts at an XADD.
 func (t *Trace) Add(name string) {
-	if name == "time" || name == "xadd" && t.last == name {
+	if name == "time" || name == resumes || name == "xadd" && t.last == name {
 		return
 	}
 	h := fnv.New64a()

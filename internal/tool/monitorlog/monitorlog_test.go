@@ -115,7 +115,8 @@ func TestOtherFilesAreRefused(t *testing.T) {
 
 func TestTextAroundTheLog(t *testing.T) {
 	const get = "1.0 [0 a:1] \"get\" \"a\"\n"
-	for _, log := range []string{"et\" \"a\"\n" + get + "1.0 [0", "nohup: ignoring input\nWarning: Using a password is unsafe.\nOK\n" + get} {
+	for _, log := range []string{"et\" \"a\"\n" + get + "1.0 [0",
+		"nohup: ignoring input\nWarning: Using a password is unsafe.\nOK\n" + get} {
 		if w, _, _ := replayed(t, open(t, log), nil); w.Len() != 1 || w.Log.Skipped[incomplete] != 2 {
 			t.Errorf("%q: %s", log, w.Summary())
 		}

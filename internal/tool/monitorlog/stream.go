@@ -255,7 +255,10 @@ func (s *Stream) add(r *Request) {
 
 func (s *Stream) addIssued(r *Request) {
 	s.Skipped[byScript]++
-	if s.last == nil {
+	if r.Args[0] == resumes && len(r.Args) == 2 {
+		s.last = s.previous[r.Args[1]]
+		return
+	} else if s.last == nil {
 		return
 	}
 	if s.last.issued = true; s.last.sha != "" {

@@ -38,3 +38,18 @@ func TestStreamReadsAheadLittle(t *testing.T) {
 		t.Errorf("read %d lines for the first unit: %v", s.line, err)
 	}
 }
+
+func TestPreemptedScriptKeepsItsCommands(t *testing.T) {
+	s, got := open(t, `1.0 [0 a:1] "fcall" "slow" "0"
+1.0 [0 lua] "incr" "a"
+1.0 [0 b:1] "fcall" "fast" "0"
+1.0 [0 lua] "get" "b"
+1.0 [0 lua] "resume" "a:1"
+1.0 [0 lua] "del" "a"`), ""
+	for unit, err := s.Next(); err == nil; unit, err = s.Next() {
+		got += fmt.Sprint(unit[0].Issued.Names)
+	}
+	if want := "[incr del][get]"; got != want {
+		t.Errorf("commands = %s, want %s", got, want)
+	}
+}

@@ -29,13 +29,13 @@ type Script struct{ Name, Source string }
 
 // Contents is what Survey has found in a log.
 type Contents struct {
-	Texts     map[string]string // of the scripts that clients have sent, by SHA1
-	Calls     map[string]int    // of EVALSHA, by SHA1
-	Libraries []string          // the first sources that FUNCTION LOAD has sent
-	Databases map[int]int       // requests in each
-	Start     int64             // of the first request, in Unix microseconds
-	Traced    bool              // it has lines of scripts
-	Pops      bool              // it has blocking pops
+	Texts      map[string]string // of the scripts that clients have sent, by SHA1
+	Calls      map[string]int    // of EVALSHA, by SHA1
+	Libraries  []string          // the first sources that FUNCTION LOAD has sent
+	Databases  map[int]int       // requests in each
+	Start, End int64             // of the first and the last request, in Unix microseconds
+	Traced     bool              // it has lines of scripts
+	Pops       bool              // it has blocking pops
 
 	commands     *command.Table
 	scripts      map[string]Script // by SHA1
@@ -63,7 +63,7 @@ func Survey(r io.Reader, commands *command.Table, maxBytes int) (*Contents, erro
 		}
 		for _, r := range unit {
 			c.Databases[r.DB]++
-			c.Start, c.Pops = cmp.Or(c.Start, r.Micros), c.Pops || r.WaitsUntil != 0
+			c.Start, c.End, c.Pops = cmp.Or(c.Start, r.Micros), r.Micros, c.Pops || r.WaitsUntil != 0
 			if source := r.Args[len(r.Args)-1]; r.Name() == "function" && maxBytes > 0 && !slices.Contains(c.Libraries, source) {
 				c.Libraries, maxBytes = append(c.Libraries, source), maxBytes-len(source)
 			} else if r.IsScript() && isEvalsha(r.Name()) {

@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/tool/monitorlog"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const (
@@ -53,6 +54,7 @@ type Recording struct {
 	client  *respclient.Client // on control
 	spool   *os.File
 	seam    seam
+	role    string            // in INFO; "" if it is not watched
 	blocked map[string]string // the commands in which clients were waiting when MONITOR started, by address
 
 	monitor net.Conn
@@ -94,13 +96,17 @@ func Capture(ctx context.Context, o Options) (_ *Recording, err error) {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	defer context.AfterFunc(ctx, r.end)()
-	tick := time.NewTicker(200 * time.Millisecond)
+	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			o.Progress("traffic, s", int(time.Since(r.began).Seconds()), int(o.Duration.Seconds()))
+			r.checkRole()
 		case err := <-ended:
+			if err == nil {
+				r.checkRole()
+			}
 			if errors.Is(err, errLost) && r.reached.Load() {
 				r.Lacks = append(r.Lacks, fmt.Sprintf("the end of the traffic: %v", err))
 			} else if err != nil {
@@ -108,6 +114,20 @@ func Capture(ctx context.Context, o Options) (_ *Recording, err error) {
 			}
 			return r, r.findSeam()
 		}
+	}
+}
+
+// checkRole ends the recording after a failover: MONITOR stays open, but the commands now run on another node.
+func (r *Recording) checkRole() {
+	if r.role == "" {
+		return
+	}
+	text, err := r.do("INFO", "replication")
+	if role := reply.ParseInfo(text)["role"]; err != nil {
+		r.role = ""
+	} else if role != "" && role != r.role {
+		r.role, r.Lacks = "", append(r.Lacks, "the end of the traffic: there was a failover")
+		r.end()
 	}
 }
 

@@ -13,11 +13,15 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/tool/monitorlog"
 )
+
+// maxPlaces bounds the lines that are remembered between two markers. The last one is always among them.
+const maxPlaces = 1 << 20
 
 // seam is what is known of where the snapshot and the log meet.
 type seam struct {
@@ -61,6 +65,7 @@ func (r *Recording) marker(q *monitorlog.Request) string {
 func (r *Recording) findSeam() error {
 	s, inside, last := &r.seam, false, place{}
 	var all, paused, shown []place
+	preempted := 0 // scripts that the log has before the snapshot, which lacks their writes
 	err := r.eachLine(0, func(offset int64, line string) bool {
 		q := monitorlog.ParseLine(line)
 		if q == nil {
@@ -71,8 +76,9 @@ func (r *Recording) findSeam() error {
 			all, paused, shown, inside = nil, nil, nil, marker == s.from
 		}
 		if q.Client != monitorlog.ScriptClient || len(all) == 0 {
-			if all = append(all[:min(len(all), 1<<20)], here); q.Name() == "psync" {
+			if all = append(all[:min(len(all), maxPlaces)], here); q.Name() == "psync" {
 				shown = append(shown, here)
+				preempted, _ = strconv.Atoi(q.Args[len(q.Args)-1])
 			} else if len(all) > 1 && q.Micros-last.micros >= s.pause {
 				paused = append(paused, here)
 			}
@@ -100,7 +106,7 @@ func (r *Recording) findSeam() error {
 			s.place = p
 		}
 	}
-	r.describeSeam(candidates[len(candidates)-1].writes-candidates[0].writes, inside)
+	r.describeSeam(preempted+candidates[len(candidates)-1].writes-candidates[0].writes, inside)
 	return nil
 }
 
@@ -117,9 +123,9 @@ func (r *Recording) describeSeam(doubtful int, complete bool) {
 	case doubtful == 0 && complete:
 		r.Seam, r.Exact = "the log begins exactly where the snapshot ends", true
 	case s.scanned != nil:
-		r.Seam = fmt.Sprintf("the keys were copied one by one (%v), and may lack any of the %s writes during that time", s.scanned, count)
+		r.Seam = fmt.Sprintf("the keys were copied one by one (%v), and may lack the writes during that time (up to %s)", s.scanned, count)
 	default:
-		r.Seam = fmt.Sprintf("up to %s writes at the start of the log may be missing, or in the snapshot too", count)
+		r.Seam = fmt.Sprintf("writes at the start of the log may be missing, or in the snapshot too (up to %s)", count)
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	afterSnapshot  = "after"
 )
 
-// samplePause limits the load of asking for the replication offset, which goes on while Redis waits for repl-diskless-sync-delay.
+// samplePause limits the load of asking for the replication offset, which continues while Redis waits for repl-diskless-sync-delay.
 const samplePause = 250 * time.Microsecond
 
 // errRefused wraps a server's reason for sending no snapshot.
@@ -53,11 +53,12 @@ func (r *Recording) mark(marker string) error {
 }
 
 func (r *Recording) takeSnapshot(ctx context.Context) error {
-	info, err := r.do("INFO", "server")
+	info, err := r.do("INFO")
 	clients, failed := r.do("CLIENT", "LIST")
 	if err := cmp.Or(err, failed, r.mark(beforeSnapshot)); err != nil {
 		return err
 	}
+	r.role = reply.ParseInfo(info)["role"]
 	r.blocked, r.seam = blockedClients(clients), seam{from: beforeSnapshot, to: afterSnapshot, share: 1}
 	if r.Export == nil {
 		r.Seam = "no snapshot was taken, so a replay starts without data"

@@ -33,7 +33,8 @@ func TestEachPartOfEachType(t *testing.T) {
 		"HSET k f v, <HEXPIRE k 9 FIELDS 1 f|>", "HSET k f v g v, HEXPIRE k 9 FIELDS 1 <f|g>",
 		"ZADD k <1|2> a", "ZADD k 1 <a|b>", "ZADD k <1|1.0000000000000002> a", "GEOADD k 1 <2|2.001> a",
 		"XADD k <1-1|1-2> f v", "XADD k 1-1 <f|g> v", "XADD k 1-1 f <v|w>", "XADD k 1-1 <f v g w|g w f v>",
-		"XADD k 1-1 f v, XSETID k <2-1|3-1>", "XADD k 1-1 f v, XSETID k 5-1 ENTRIESADDED <1|2>", "XADD k 1-1 f v, XSETID k 5-1 MAXDELETEDID <2|3>",
+		"XADD k 1-1 f v, XSETID k <2-1|3-1>", "XADD k 1-1 f v, XSETID k 5-1 ENTRIESADDED <1|2>",
+		"XADD k 1-1 f v, XSETID k 5-1 MAXDELETEDID <2|3>",
 		group + "XGROUP CREATE k <h|i> 0", group + "XGROUP SETID k g <1-1|2-1>", group + "XGROUP CREATECONSUMER k g <c|d>",
 		group + "<XACK k g 1-1|>", group + "XCLAIM k g <a|b> 0 1-1", group + "XCLAIM k g a 0 1-1 RETRYCOUNT <1|2>",
 		"ARSET k 0 <a|b>", "ARSET k <0|1> a", `JSON.SET k $ <1|2>`, "BF.ADD k <a|b>", "TS.ADD k 1 <1|2>", "TS.ADD k <1|2> 1",
@@ -73,7 +74,8 @@ func TestJSONMembersHaveNoOrder(t *testing.T) {
 }
 
 func TestErrorsMayMove(t *testing.T) {
-	for _, code := range []string{"error('no')", "redis.call('INCRBY', 'k', 'x')", "redis.call('SET', 'k', select(2, pcall(error, 'no', 2)))"} {
+	for _, code := range []string{"error('no')", "redis.call('INCRBY', 'k', 'x')",
+		"redis.call('SET', 'k', select(2, pcall(error, 'no', 2)))"} {
 		p := newPair(t)
 		p.eval("-- @name take\n--#line 1 a.lua\n"+code, "a.lua\n", "a.lua\n-- More.\n")
 		if r, report := p.finish(); r.Differs() || len(r.Gaps()) > 0 {

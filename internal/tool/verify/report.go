@@ -129,7 +129,7 @@ func (r *Report) unproven() (gaps, warnings []string) {
 	for _, row := range r.Rows {
 		text := fmt.Sprintf("%s: the log shows %s, which the replay never reached", row.Name, strings.Join(row.Missed, ", "))
 		if row.unproven {
-			gaps = append(gaps, text+": it needs the data of that time, which evald record saves")
+			gaps = append(gaps, text+": replay a recording that has a snapshot, or use --allow-untested")
 		} else if row.Missed != nil {
 			warnings = append(warnings, text)
 		}
@@ -264,7 +264,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	for _, row := range r.Rows {
 		if row.Errors == row.Calls && row.Skipped == 0 {
-			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need the data that evald record saves\n", reply.Harmless(row.Name))
+			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need a snapshot\n", reply.Harmless(row.Name))
 		}
 	}
 	_, warnings := r.unproven()

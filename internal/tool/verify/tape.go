@@ -115,16 +115,19 @@ type outcome struct {
 	tape  string
 	cause string // why an input was replaced
 	gap   int64  // the largest difference, in ms, between a time that the call read and the one that replaced it
-	// margin is by how many ms the idle times of pending entries must be off to change the result, 1 after a tie in SORT, or else 0.
+	// margin is by how many ms idle times, or the TTLs of listed keys, must be off to change the result.
+	// It is 1 after a tie in SORT, and otherwise 0.
 	margin  int64
 	effects *effects // nil without MONITOR
+	// undeclared is a difference in a key that the call has written, and that neither it nor the log names. Only the second side has it.
+	undeclared *Difference
 }
 
 func outcomeOf(c Call, v reply.Value) outcome {
 	if !c.taped || len(v.Elems) < 4 {
 		return outcome{reply: v}
 	}
-	o := outcome{reply.Value{Kind: '$', Null: true}, v.Elems[0].Text, v.Elems[1].Text, integer(v.Elems[2]), integer(v.Elems[3]), nil}
+	o := outcome{reply.Value{Kind: '$', Null: true}, v.Elems[0].Text, v.Elems[1].Text, integer(v.Elems[2]), integer(v.Elems[3]), nil, nil}
 	if len(v.Elems) > 4 {
 		o.reply = v.Elems[4]
 	}

@@ -54,6 +54,7 @@ local function sameEntries(own, other)
 end
 
 -- Returns how close the idle time of any pending entry is to the minimum that a command asks for, in milliseconds from 1.
+-- XREADGROUP claims the entries in the order of these times, so there the distances between them count too.
 local function idleMargin(name, ...)
   local args, closest = {...}, nil
   local keys, limit = {args[2]}, (name ~= 'xpending' or tostring(args[4]):upper() == 'IDLE') and args[5]
@@ -65,11 +66,16 @@ local function idleMargin(name, ...)
       if word == 'STREAMS' then keys = {unpack(args, i + 1)} break end
     end
   end
-  limit = tonumber(limit) or 0
-  for _, key in ipairs(limit > 0 and keys or {}) do
-    for _, entry in ipairs(real.pcall('XPENDING', key, args[3], '-', '+', 1000)) do
-      closest = math.min(closest or math.huge, math.max(1, math.abs(entry[3] - limit)))
+  limit = tonumber(limit)
+  local function note(distance) closest = math.min(closest or math.huge, math.max(1, math.abs(distance))) end
+  for _, key in ipairs(limit and keys or {}) do
+    local idle = {}
+    for i, entry in ipairs(real.pcall('XPENDING', key, args[3], '-', '+', 1000)) do
+      idle[i] = entry[3]
+      if limit > 0 then note(entry[3] - limit) end
     end
+    table.sort(idle)
+    for i = 2, name == 'xreadgroup' and #idle or 0 do note(idle[i] - idle[i - 1]) end
   end
   return closest
 end
@@ -86,6 +92,15 @@ local function hasTies(_, key, ...)
   for i = 2, #weights do
     if weights[i] == weights[i - 1] then return true end
   end
+end
+
+-- Returns the shortest of a TTL and those of some keys, in milliseconds from 1, or nothing if there is none.
+local function shortestTTL(keys, shortest)
+  for _, key in ipairs(keys) do
+    local ttl = real.pcall('PTTL', key)
+    if type(ttl) == 'number' and ttl ~= -1 then shortest = math.min(shortest or math.huge, math.max(1, ttl)) end
+  end
+  return shortest
 end
 
 -- Returns why two replies may differ, or nothing if they may not.
@@ -160,8 +175,12 @@ local function intercept(call)
       return other
     end
     local closest = recorded and (kind == 'pending' and idleMargin(name, ...) or kind == 'sort' and hasTies(...) and 1)
-    if closest then margin = math.min(closest, margin > 0 and margin or closest) end
     local own = call(...)
+    if name == 'keys' or name == 'scan' then
+      closest = shortestTTL(name == 'scan' and own[2] or own, tape['ttl' .. request])
+      tape['ttl' .. request] = closest
+    end
+    if closest then margin = math.min(closest, margin > 0 and margin or closest) end
     if kind == 'scan' and tostring(({...})[name == 'scan' and 2 or 3]) == '0' then kind = 'first page' end
     local packed = cmsgpack.pack(own)
     tape[request] = packed

@@ -5,12 +5,14 @@ package verify
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -26,7 +28,11 @@ const (
 type effects struct {
 	commands monitorlog.Trace
 	messages []string
+	edited   bool             // the sides may run different code, and so write keys that the log does not show
+	written  []monitorlog.Key // if so, the first maxWritten of them
 }
+
+const maxWritten = 64
 
 // Monitor takes a second connection to the server, which the caller closes. If the server refuses MONITOR or ECHO, the report says so.
 func (s *Server) Monitor(conn net.Conn) error {
@@ -52,37 +58,43 @@ func (v *Verifier) mark(s *Server, marker string) {
 	}
 }
 
-// readEffects returns the effects of the n calls of a batch, or nil without MONITOR.
-func (v *Verifier) readEffects(s *Server, n int) ([]effects, error) {
+// readEffects returns the effects of the batch's calls, or nil without MONITOR.
+func (v *Verifier) readEffects(s *Server) ([]effects, error) {
 	if s.monitor == nil {
 		return nil, nil
 	}
 	if _, err := s.Do("ECHO", v.token+endOfBatch); err != nil {
 		return nil, err
 	}
-	all, marker := make([]effects, n), `"ECHO" "`+v.token
+	var all []effects
+	for _, u := range v.batch {
+		for _, c := range u.calls {
+			all = append(all, effects{edited: c.IsFunction() || c.Sources[0] != c.Sources[1]})
+		}
+	}
+	marker := `"ECHO" "` + v.token
 	for current := -1; ; {
 		line, err := readLine(s.monitor.conn, s.monitor.in)
 		if err != nil {
 			return nil, fmt.Errorf("MONITOR on %s: %w", s.Name, err)
 		}
-		head, command, _ := strings.Cut(line, "] ")
-		if strings.Contains(head, " [") && !strings.HasPrefix(command, `"`) { // an IPv6 address has brackets of its own
-			_, command, _ = strings.Cut(command, "] ")
+		head, words, _ := strings.Cut(line, "] ")
+		if strings.Contains(head, " [") && !strings.HasPrefix(words, `"`) { // an IPv6 address has brackets of its own
+			_, words, _ = strings.Cut(words, "] ")
 		}
-		text, marked := strings.CutPrefix(command, marker)
+		text, marked := strings.CutPrefix(words, marker)
 		text, ran := strings.CutPrefix(strings.TrimSuffix(text, `"`), pieceRan)
 		switch number, err := strconv.Atoi(text); {
 		case marked && ran:
 			v.ran[number] = true
 		case marked && text == endOfBatch:
 			return all, nil
-		case marked && err == nil && number < n:
+		case marked && err == nil && number < len(all):
 			current = number
 		case marked:
 			current = -1
 		case current >= 0 && strings.HasSuffix(head, " "+monitorlog.ScriptClient):
-			all[current].add(command)
+			v.addEffect(&all[current], line, words)
 		}
 	}
 }
@@ -95,16 +107,55 @@ func readLine(conn net.Conn, in *bufio.Reader) (string, error) {
 	return strings.TrimSpace(line), err
 }
 
-// add takes a command as MONITOR quotes it.
-func (e *effects) add(command string) {
-	name, _, _ := strings.Cut(strings.TrimPrefix(command, `"`), `"`)
+// addEffect takes a line of a script, and its part that follows the client.
+func (v *Verifier) addEffect(e *effects, line, text string) {
+	name, _, _ := strings.Cut(strings.TrimPrefix(text, `"`), `"`)
 	name = strings.ToLower(name)
 	e.commands.Add(name)
 	if name == "publish" || name == "spublish" {
-		if words, err := reply.Words(command); err == nil && len(words) == 3 {
+		if words, err := reply.Words(text); err == nil && len(words) == 3 {
 			e.messages = append(e.messages, name, words[1], words[2])
 		}
+	} else if spec := v.Commands.Lookup([]byte(name)); e.edited && spec != nil && spec.Flags&command.Write != 0 {
+		if r := monitorlog.ParseLine(line); r != nil && len(e.written) < maxWritten {
+			e.written = append(e.written, r.Keys(v.Commands)...)
+		}
 	}
+}
+
+// compareUndeclared compares the keys that the batch has written and has not probed. They may be gone by the end of the log.
+func (v *Verifier) compareUndeclared() error {
+	var keys []monitorlog.Key
+	var writers []*outcome
+	seen := map[monitorlog.Key]bool{}
+	for _, u := range v.batch {
+		for _, key := range u.keys {
+			seen[key] = true
+		}
+	}
+	for _, u := range v.batch {
+		for i := range u.calls {
+			for _, side := range u.outcomes {
+				for _, key := range cmp.Or(side[i].effects, &effects{}).written {
+					if !seen[key] && !v.diverged[key] {
+						seen[key], keys, writers = true, append(keys, key), append(writers, &u.outcomes[1][i])
+					}
+				}
+			}
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	s, err := v.snapshots(keys, smallValues)
+	for i := 0; i < len(keys) && err == nil; i++ {
+		if d := v.compareKey(keys[i], s, i, v.tolerance()); d != nil && !v.expiring(s, i) && !v.fieldExpiring(s, i) {
+			if writers[i].undeclared = d; len(v.diverged) < maxDiverged {
+				v.diverged[keys[i]] = true
+			}
+		}
+	}
+	return err
 }
 
 // compareEffects compares the messages of a call. It counts whether the call did what the log shows.

@@ -24,6 +24,7 @@ import (
 
 const (
 	batchUnits  = 32      // the second server lags by a batch, and that lag is the tolerance for TTLs
+	batchMicros = 20_000  // of the log; a key whose TTL is set in a batch can expire only after it
 	maxDiverged = 100_000 // keys that are remembered as different
 	rounding    = 2       // ms that two readings of a real clock can lose
 )
@@ -53,7 +54,8 @@ type Options struct {
 	Commands *command.Table
 	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
 	VirtualTime bool
-	KeepData    bool // the servers must not be flushed
+	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log; 0 if it is not known
+	KeepData    bool  // the servers must not be flushed
 	Progress    func(step string, done, total int)
 	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
 	Waits       func()     // set with Sent; is called for each blocking pop, which Sent only gets when it is served
@@ -78,16 +80,17 @@ type Verifier struct {
 	ran      map[int]bool // by the number of the piece
 	replaced [2][]string  // the sources of the libraries that are loaded with instrumentation
 
-	minLag, maxLag int64                   // of the second server's clock at the same call, in ms
-	diverged       map[monitorlog.Key]bool // their difference has been reported
-	raced          map[monitorlog.Key]bool // in this batch, used by a call that met an expiry on one side only
+	minLag, maxLag int64                    // of the second server's clock at the same call, in ms
+	diverged       map[monitorlog.Key]bool  // their difference has been reported
+	raced          map[monitorlog.Key]bool  // in this batch, used by a call that met an expiry on one side only
+	due            map[monitorlog.Key]int64 // on real clocks: when keys expire by the log's clock, in Unix microseconds
 }
 
 // New prepares the servers.
 func New(o Options) (*Verifier, error) {
 	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(), token: "evald:" + rand.Text()[:8] + ":",
 		scripts: map[any]*script{}, changes: map[Versions]*change{}, ran: map[int]bool{}, shift: math.MinInt64,
-		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}}
+		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, due: map[monitorlog.Key]int64{}}
 	for side, s := range o.Servers {
 		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
 		if err != nil {
@@ -95,7 +98,7 @@ func New(o Options) (*Verifier, error) {
 		}
 		s.probeSHA, v.report.Sides[side] = sha.Text, s.Name
 	}
-	s, err := v.snapshots([]monitorlog.Key{{}})
+	s, err := v.snapshots([]monitorlog.Key{{}}, noValues)
 	if err != nil {
 		return nil, fmt.Errorf("%w (verify needs evald, Valkey, or Redis 7 or later)", err)
 	}
@@ -114,7 +117,7 @@ func (v *Verifier) tolerance() int64 {
 // add appends a unit to the batch.
 func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 	later := v.VirtualTime && calls[0].Micros/1000 > v.now/1000
-	if later || len(v.batch) == batchUnits {
+	if later || len(v.batch) == batchUnits || len(v.batch) > 0 && calls[0].Micros-v.batch[0].calls[0].Micros > batchMicros {
 		if err := v.flush(); err != nil {
 			return nil, err
 		}
@@ -129,6 +132,7 @@ func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 	for i, c := range calls {
 		if c.now = max(v.now, c.Micros); !v.VirtualTime { // time passes as it did in the log, but is never behind the servers' clocks
 			v.shift = max(v.shift, time.Now().UnixMicro()-c.Micros)
+			v.Delay = cmp.Or(v.Delay, v.shift)
 			v.now = max(v.now+1, c.Micros+v.shift)
 			c.now = v.now
 		}
@@ -141,6 +145,9 @@ func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 	}
 	slices.SortFunc(u.keys, func(a, b monitorlog.Key) int { return cmp.Or(a.DB-b.DB, strings.Compare(a.Name, b.Name)) })
 	u.keys = slices.Compact(u.keys)
+	if err := v.expireDue(u); err != nil {
+		return nil, err
+	}
 	v.batch = append(v.batch, u)
 	return u, nil
 }
@@ -164,6 +171,9 @@ func (v *Verifier) flush() error {
 		if err := v.run(side); err != nil {
 			return err
 		}
+	}
+	if err := v.compareUndeclared(); err != nil {
+		return err
 	}
 	for _, u := range v.batch {
 		v.judge(u)
@@ -200,7 +210,7 @@ func (v *Verifier) run(side int) error {
 	if err != nil {
 		return err
 	}
-	shown, err := v.readEffects(s, calls)
+	shown, err := v.readEffects(s)
 	if err != nil {
 		return err
 	}
@@ -245,6 +255,7 @@ func (v *Verifier) judge(u *unit) {
 	if ran {
 		v.minLag = min(v.minLag, u.before[1].now()-u.after[0].now())
 		v.maxLag = max(v.maxLag, u.after[1].now()-u.before[0].now())
+		v.noteExpiries(u)
 		if raced = v.metRace(u); !raced {
 			ofKeys = v.compareKeys(u)
 		}
@@ -256,7 +267,7 @@ func (v *Verifier) judge(u *unit) {
 			continue
 		}
 		row := v.row(c)
-		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}))
+		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}), b.undeclared)
 		if first != second {
 			d = differ("reply", first, second)
 		} else if d == nil && b.gap > v.tolerance() {
@@ -319,9 +330,9 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 	return found
 }
 
-func (v *Verifier) snapshots(keys []monitorlog.Key) (s [2]snapshot, _ error) {
+func (v *Verifier) snapshots(keys []monitorlog.Key, values string) (s [2]snapshot, _ error) {
 	for side, server := range v.Servers {
-		result, err := server.Do(server.probe(keys, allValues)...)
+		result, err := server.Do(server.probe(keys, values)...)
 		if err != nil {
 			return s, err
 		}
@@ -376,7 +387,7 @@ func (v *Verifier) comparePage(side, db int, names []reply.Value) error {
 	for i, name := range names {
 		keys[i] = monitorlog.Key{DB: db, Name: name.Text}
 	}
-	s, err := v.snapshots(keys)
+	s, err := v.snapshots(keys, allValues)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func TestDifferences(t *testing.T) {
 		{"return {1, 2}", "1, 2", "2, 1", "the reply"},
 		{"redis.call('SADD', 'k', 1, 2) return redis.call('SSCAN', 'k', 0), redis.call('SADD', 'k', 2)", "1, 2", "1", "the reply"},
 		{"return 1", "1", "'1'", "the reply"},
-		{"--redis.call('SELECT', 3) redis.call('SET', 'x', 1)", "--", "", `at the end: the value of "x" in database 3`},
+		{"--redis.call('SELECT', 3) redis.call('SET', 'x', 1)", "--", "", `s: the value of "x" in database 3`},
 		{"for i = 1, 99 do redis.call('RPUSH', 'k', i % 99) end", "% 99", "", "at the end: the value"},
 		{"redis.call('SET', 'k', 1, 'EX', 9)", ", 'EX', 9", "", "no TTL"},
 		{"redis.call('SET', 'k', 1, 'EX', 9) redis.call('PTTL', 'k') redis.call('DEL', 'k')", "9", "8", "TTL that the call read"},
@@ -140,5 +140,21 @@ func TestResultsThatDependOnTheLag(t *testing.T) {
 	p.eval("return redis.call('XAUTOCLAIM', 'k', 'g', 'b', 9000, 0), 1", "), 1", ")[1]")
 	if r, text := p.finish(); !r.Differs() {
 		t.Errorf("an entry that is far from idle excuses a difference:\n%s", text)
+	}
+}
+
+// The servers' clocks stand still, as they almost do in a replay at full speed.
+func TestKeysExpireByTheLogsClock(t *testing.T) {
+	const limit = "if redis.call('INCR', 'k') == 1 then redis.call('PEXPIRE', 'k', 1000) end"
+	p := newPair(t)
+	for ms := int64(0); ms <= 2500; ms += 100 {
+		r := &monitorlog.Request{Micros: 1e15 + ms*1001, Args: []string{"eval", "", "1", "k"}, Script: monitorlog.Script{Name: "s"}}
+		p.check(p.Add(Call{Request: r, Sources: [2]string{limit, limit}}))
+	}
+	p.check(p.flush())
+	for _, s := range p.Servers {
+		if got, _ := s.Do("GET", "k"); got.Text != "6" {
+			t.Errorf("calls in the last window = %s, want 6", got.Text)
+		}
 	}
 }
