@@ -54,7 +54,7 @@ type Options struct {
 	Commands *command.Table
 	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
 	VirtualTime bool
-	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log; 0 if it is not known
+	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log
 	KeepData    bool  // the servers must not be flushed
 	Progress    func(step string, done, total int)
 	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
@@ -132,7 +132,6 @@ func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 	for i, c := range calls {
 		if c.now = max(v.now, c.Micros); !v.VirtualTime { // time passes as it did in the log, but is never behind the servers' clocks
 			v.shift = max(v.shift, time.Now().UnixMicro()-c.Micros)
-			v.Delay = cmp.Or(v.Delay, v.shift)
 			v.now = max(v.now+1, c.Micros+v.shift)
 			c.now = v.now
 		}
