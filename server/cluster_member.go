@@ -31,6 +31,7 @@ type member struct {
 	lastLeader uint64           // the newest that was known
 	leaderSeen int64            // uptime at which that became known
 	hasLed     bool             // leads, as of the last time that dismissClients has acted
+	hadWon     bool             // won(), as of the last call of dismissClients
 	handover   *handover        // nil: none is under way
 	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in
 	handBacks  sync.WaitGroup   // of clients on their way back to a follower
@@ -119,6 +120,10 @@ func (m *member) fresh(limit int) bool {
 	leader := m.view.Node(m.view.Leader)
 	return leader != nil && !m.view.Syncing && max(leader.Lag, m.view.Stale).Milliseconds() <= int64(limit)
 }
+
+// won reports whether this node has won the latest election. Every Sentinel port names it from then on, but it leads only after it has
+// applied the log. Commands on data wait for that.
+func (m *member) won() bool { return m.view.Leader == m.view.Self }
 
 // leader returns the node that leads, or nil.
 func (m *member) leader() *cluster.Node { return m.view.Node(m.view.Leader) }

@@ -123,11 +123,19 @@ func (rt *router) asReplica(c *conn, x *command.Ctx) error {
 
 // dismissClients closes the clients that must notice a change of this node's role. In the mode sentinel that is all of them, as with Redis
 // Sentinel, except the subscribers that are on the new leader or have moved there. A former leader waits until the next one is known, or
-// they would be sent back here.
+// they would be sent back here. A new leader keeps the clients that have come since it won the election: a Sentinel has sent them to it.
 //
 // In the mode cluster, MOVED tells the clients. But StackExchange.Redis sends no write to a node that it knows as a replica, and reads the
 // role again only once a minute, or when it reconnects (TestPromotionClosesClients).
 func (m *member) dismissClients() {
+	if m.won() && !m.hadWon {
+		for _, c := range m.clients.all {
+			if c.last != nil {
+				c.flags |= metFollower
+			}
+		}
+	}
+	m.hadWon = m.won()
 	if m.hasLed == m.leads || !m.leads && (m.view.Leader == 0 || m.view.Leader == m.view.Self) {
 		return
 	}
@@ -135,7 +143,7 @@ func (m *member) dismissClients() {
 	for _, c := range m.clients.all {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
 		if c.socket != nil && c.kind != sentinelClient && c.peer.leaving == nil && knowsRole &&
-			(mode == modeSentinel && (!m.leads || c.Subs.Count() == 0) ||
+			(mode == modeSentinel && (!m.leads || c.flags&metFollower != 0 && c.Subs.Count() == 0) ||
 				(mode == modeSentinel || mode == modeCluster) && m.leads && c.remembersRole()) {
 			c.dismiss()
 		}

@@ -144,6 +144,25 @@ func TestPromotionClosesClients(t *testing.T) {
 	}
 }
 
+// rueidis follows +switch-master at once. If ROLE fails or says slave, it turns to the next Sentinel.
+func TestWinnerKeepsTheClientsThatSentinelsSend(t *testing.T) {
+	c := newClusterInMode(t, "cluster-client-mode", modeSentinel)
+	reader := c.dial(1)
+	reader.starts("ROLE", `["slave"`)
+	c.change(func() { c.nodes[1].behind = true })
+	c.dial(0).expect("SET foo unapplied", "OK")
+	c.elect(1)
+	sentinel := newWire(t, dialNet(t, fmt.Sprint("127.0.0.1:", c.nodes[1].port+sentinelOffset)))
+	sentinel.untilContains(fmt.Sprint(c.nodes[1].port), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", 1)
+	sent := c.dial(1)
+	sent.starts("ROLE", `["master"`)
+	sent.send("APPEND foo !")
+	c.change(func() { c.nodes[1].behind = false })
+	sent.reads("10")
+	reader.ended()
+	sent.expect("PING", "PONG")
+}
+
 // Jedis believes whichever Sentinel it has reconnected to. Redisson tries the next one after an error, but not after a null.
 func TestStartingNodeNamesNoMaster(t *testing.T) {
 	c := newClusterInMode(t, "cluster-client-mode", modeCluster)

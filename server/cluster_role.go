@@ -13,9 +13,11 @@ import (
 // What clients see of replication: ROLE, INFO replication, WAIT and WAITAOF. The offsets that Redis counts in bytes are
 // numbers of log entries here.
 
+// role says master from the moment at which a Sentinel port can name this node. A driver that hears otherwise distrusts that Sentinel, and
+// turns to the next one, which may be the frozen former leader.
 func (m *member) role(x *command.Ctx) error {
 	m, r := m, x.Reply
-	if alone := m.modeOf(x.Client) == modeStandalone; m.leads || alone {
+	if alone := m.modeOf(x.Client) == modeStandalone; m.leads || m.won() || alone {
 		r.Array(3)
 		r.BulkString("master")
 		r.Int(int64(m.view.Commit))

@@ -32,6 +32,7 @@ const (
 	isSlow                            // its last command took long, or takes long to arrive, or it sends very many
 	isBulk                            // a large command is arriving: see sched_throttle.go
 	isMuted                           // the reply of its running command may be dropped, so its messages are kept apart
+	metFollower                       // it ran a command here before this node won its latest election: see dismissClients
 )
 
 // conn joins a client's session with its transport, and has what the loop needs to schedule its commands. State that the client sets up
