@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,6 +41,12 @@ func TestSentinelDrivers(t *testing.T) {
 			for i := range 3 {
 				sentinels = append(sentinels, sentinelOf(c.Addrs[(victim+i)%3]))
 			}
+			// A follower may not have heard the newest member yet. Its -sdown would move rueidis to another Sentinel, such as the victim's.
+			survivor := proctest.Dial(t, sentinels[1].String())
+			proctest.Await(t, "both followers to be up", func() bool {
+				replicas := survivor.Try("SENTINEL REPLICAS mymaster")
+				return strings.Count(replicas, "master-host") == 2 && !strings.Contains(replicas, "s_down")
+			})
 			w := &writes{began: map[string]time.Time{}}
 			count := startNodeRedis(t, w, sentinels) + startRueidis(t, w, sentinels[1].String())
 			proctest.Await(t, "a call of every client", func() bool { return len(w.since(time.Time{})) == count })
