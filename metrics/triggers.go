@@ -17,11 +17,11 @@ func collectTriggers(p page, all []*trigger.Status) {
 		p.gauge(desc("info", "Always 1. Labels describe the registration.", "kind", "library", "state"), 1,
 			s.Name, s.Kind, s.Library, s.State)
 		counter("calls_total", "Runs of the callback.", s.Calls)
-		counter("errors_total", "Failures of the callback, including refused writes.", s.Errors)
+		counter("errors_total", "Failures of the callback, including a trigger's refusals of writes.", s.Errors)
 		counter("missed_events_total", "Events that a paused trigger has missed.", s.Missed)
 		counter("lost_entries_total", "Stream entries removed before the consumer reached them.", s.Lost)
 		counter("dropped_letters_total", "Dead letters dropped at the limit.", s.Dropped)
-		gauge("jobs", "Waiting jobs.", float64(s.Jobs))
+		gauge("jobs", "Jobs that wait to run.", float64(s.Jobs))
 		gauge("lag_seconds", "Time by which the earliest job is overdue.", float64(s.LagMillis)*milli)
 		gauge("lag_entries", "Stream entries waiting for the consumer.", float64(s.Lag))
 		gauge("dead_letters", "Stored dead letters.", float64(s.DeadLetters))
