@@ -16,9 +16,10 @@ func (s *Server) administration() []command.Spec {
 		s.acl.Spec(),
 		s.debugging.spec(),
 		{Name: "backup", Arity: -2, Since: "extension", Do: s.backup,
-			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal | command.NodeLocal,
-			Syntax:     "directory [PARTIAL]",
-			Summary:    "Writes a checkpoint of the store to a new data directory.",
+			Flags:  admin | command.NoAsyncLoading | command.NoMulti | command.Internal | command.NodeLocal,
+			Syntax: "directory [PARTIAL]",
+			Summary: "Writes a checkpoint of the store to a new data directory. " +
+				"Unlike BACKUP in Redis 8.10, it has no subcommands: BACKUP STATUS writes to the directory STATUS.",
 			Complexity: "O(N) where N is the number of files of the store"},
 		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
 			Flags:      admin | command.NoAsyncLoading | command.NodeLocal,

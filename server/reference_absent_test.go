@@ -16,6 +16,7 @@ import (
 const absentIntro = `# Absent commands and options
 
 What COMMAND DOCS lists in Redis 8.8 or Valkey 9.1, and evald lacks or refuses. Loadable modules are not compared.
+[Compatibility](compatibility.md#redis-810-and-812) lists the additions of later versions.
 
 | absent | in | reason |
 |---|---|---|
