@@ -49,7 +49,7 @@ type Report struct {
 	Warmup    bool      `json:"warmup,omitempty"`
 	// Unused names the settings that had no effect on the requests: "keyspace", "data_size".
 	Unused []string `json:"unused,omitempty"`
-	// MergedLatency is false in a report of 0.7 or earlier, whose Summary has the medians of the rounds' percentiles and maxima.
+	// MergedLatency is false in a report of 0.6.0 or earlier, whose Summary has the medians of the rounds' percentiles and maxima.
 	MergedLatency bool `json:"merged_latency,omitempty"`
 	// MeanIntervals are those of Speedups. Like all ratios, they divide the first server by the other, so "run" is the inverse of a speedup.
 	MeanIntervals []RatioInterval `json:"mean_intervals,omitempty"`

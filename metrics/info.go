@@ -145,7 +145,7 @@ func fields() []field {
 			help: "Garbage in the tables beyond the allowed share, which compactions are due to free."},
 		{info: "store_read_amplification", name: "store_read_amplification",
 			help: "Overlapping layers of tables and memtables: Pebble's read amplification."},
-		{info: "store_log_bytes", name: "store_log_bytes", help: "Bytes of commits in the WAL. Always 0 on a Raft node."},
+		{info: "store_log_bytes", name: "store_log_bytes", help: "Bytes of commits in the WAL, or of entries in the Raft log."},
 
 		{info: "archive_enabled", name: "archive_enabled", help: "1 if archive-url is set."},
 		{info: "archive_active", name: "archive_active", help: "1 if this node writes the archive."},
