@@ -32,7 +32,8 @@ run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald for production and benchmarks, with profile-guided optimization
 	$(GO) build -trimpath -pgo=default.pgo -ldflags "$(STAMP)" -o evald .
-# tests/slow.txt divides the tests between test and test-slow. A timeout is at least three times what the longest package takes.
+# The markers of internal/testutil/testtier divide the tests between test and test-slow.
+# A timeout is at least three times what the longest package takes.
 test: ## run the quick tests, which need only Go; unchanged packages come from Go's cache
 	@echo "Compiling. Without an earlier make run, the first result takes a few minutes."
 	$(GO) run ./internal/testutil/testreport quick -timeout 60m -p 3 -vet=off

@@ -22,6 +22,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -143,6 +144,7 @@ func TestGeneratorCPUShare(t *testing.T) {
 }
 
 func TestDriverLargeBatch(t *testing.T) {
+	testtier.Slow(t)
 	// More than the sockets' buffers hold, both ways at once: neither side may wait for the other for ever.
 	big := strings.Repeat("x", 40_000)
 	for name, run := range drivers {
@@ -261,6 +263,7 @@ func TestSummarise(t *testing.T) {
 
 // TestWorkloads runs every workload on a real server, twice in turn, and checks that each did what it says.
 func TestWorkloads(t *testing.T) {
+	testtier.Slow(t)
 	addr := redistest.Start(t)
 	other := redistest.Start(t)
 	var steps atomic.Int64
@@ -309,6 +312,7 @@ func TestWorkloads(t *testing.T) {
 
 // TestNothingStays makes sure that a server is after a run as it was before, also if the run fails.
 func TestNothingStays(t *testing.T) {
+	testtier.Slow(t)
 	const library = "#!lua name=lock\nredis.register_function('mine', function() return 1 end)"
 	addr := redistest.Start(t)
 	c, err := respclient.Dial(context.Background(), addr)

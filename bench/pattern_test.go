@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
 )
 
@@ -26,6 +27,7 @@ func measured(area string) (n int) {
 }
 
 func TestPatterns(t *testing.T) {
+	testtier.Slow(t)
 	addr := redistest.Start(t)
 	for _, tt := range []struct {
 		o    Options
@@ -68,6 +70,7 @@ func TestPatterns(t *testing.T) {
 // What a call meets is what its row claims: locks are there to release, half of a limiter's calls are
 // admitted, jobs are there to claim, sessions over the cap are ended.
 func TestPatternsMeetTheirState(t *testing.T) {
+	testtier.Slow(t)
 	addr := redistest.Start(t)
 	c, err := respclient.Dial(context.Background(), addr)
 	if err != nil {

@@ -11,10 +11,12 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A pause of 600 ms delays half of an open loop's requests. Timed from their sending, only two would show it.
 func TestClientPause(t *testing.T) {
+	testtier.Slow(t)
 	for name, dial := range map[string]func(context.Context, string) (net.Conn, error){
 		"own": dialPlain,
 		"goroutines": func(ctx context.Context, addr string) (net.Conn, error) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
@@ -61,6 +62,7 @@ func TestScripts(t *testing.T) {
 
 // TestLiveScripts runs testdata/live/*.txt against a redis-server of their own, at $ADDR.
 func TestLiveScripts(t *testing.T) {
+	testtier.Slow(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/live", RequireExplicitExec: true, RequireUniqueNames: true,
 		Setup: func(e *testscript.Env) error {

@@ -7,10 +7,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestManual: the manual page and the completions know every command and its flags.
 func TestManual(t *testing.T) {
+	testtier.Slow(t)
 	defer func(args []string) { os.Args = args }(os.Args)
 	run := func(args ...string) string {
 		var out, errs bytes.Buffer

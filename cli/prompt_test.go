@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // piped covers every form of reply, and of quoting.
@@ -134,6 +135,7 @@ func evaldCLI(in string, args ...string) (out string, code int) {
 }
 
 func TestAsRedisCLI(t *testing.T) {
+	testtier.Slow(t)
 	for line := range strings.Lines(commandLines) {
 		words, in, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "< ")
 		switch in {
@@ -189,6 +191,7 @@ func firstDifference(a, b string) (string, string) {
 // TestReports holds the reports on a keyspace against those of redis-cli. Where these depend on chance, only the rest counts:
 // the order of types, and when the biggest key was found.
 func TestReports(t *testing.T) {
+	testtier.Slow(t)
 	_, port, _ := strings.Cut(redistest.Start(t, "--maxmemory-policy", "allkeys-lfu"), ":")
 	var seed strings.Builder
 	for i := range 2000 {

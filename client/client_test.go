@@ -20,9 +20,12 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
+
+const _ = testtier.SlowPackage
 
 // server is the server that all tests and examples share. Each test uses names of its own.
 var server = flag.String("server", "", "host:port of the server to test with; default: a redis-server is started")

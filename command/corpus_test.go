@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // way is one way in which every file must give the same replies.
@@ -27,6 +28,7 @@ func ways() []way {
 
 // TestCorpus runs every file of the corpus in every way; with -record it records the replies of a real server first.
 func TestCorpus(t *testing.T) {
+	testtier.SlowSubtests(t, "*/*/multi", "*/*/panic", "*/*/restart", "*/*/rollback", "*/*/savepoint")
 	files, err := corpus.Glob("testdata")
 	if err != nil {
 		t.Fatal(err)

@@ -5,9 +5,12 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func TestFixedAgreesWithBigFloat(t *testing.T) {
+	testtier.Slow(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	digits := func(n int) (s string) {
 		alphabet := []string{"0123456789", "0001", "9", "05"}[r.IntN(4)]

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 // TestRandomIsFair draws many times and compares how often each element came with what a fair dice gives: 6 standard deviations are
 // allowed, which chance exceeds once in 200,000 runs.
 func TestRandomIsFair(t *testing.T) {
+	testtier.Slow(t)
 	s := inprocess.New(func(what string) { t.Fatal(what) })
 	c := s.NewClient()
 	do := func(args ...string) reply.Value {

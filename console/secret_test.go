@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -197,6 +198,7 @@ func leak(name, text string) string {
 }
 
 func TestSecretsStayOutOfEveryReply(t *testing.T) {
+	testtier.Slow(t)
 	p, table := plant(t), server.Commands()
 	for _, name := range strings.Fields("get ft.search script|explain script|stats script|errors script|list script|show " +
 		"trigger|list trigger|jobs trigger|dead trigger|run trigger|backfill pubsub|live pubsub|channels") {

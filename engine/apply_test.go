@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // entry is the rows of some turns, as one node gives them to another.
@@ -48,6 +49,7 @@ func (w both) DeleteRange(from, to []byte) { w.a.DeleteRange(from, to); w.b.Dele
 // entry. An entry has the rows of up to three turns, some are applied twice, and now and then the follower begins anew
 // from what is stored.
 func TestApplierFollows(t *testing.T) {
+	testtier.Slow(t)
 	seeds, turns := uint64(150), 100
 	if testing.Short() {
 		seeds = 60

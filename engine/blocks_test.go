@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"testing"
 	"unsafe"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestBlocks makes and removes entries at random. Each keeps its bytes as long as it is there, and what it leaves is used again.
@@ -124,6 +126,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 
 // TestCollectorLeavesEntries: nothing but blocks refers to the entries, and Go's collector must take none that is still needed.
 func TestCollectorLeavesEntries(t *testing.T) {
+	testtier.Slow(t)
 	ks := New(Options{Random: rand.New(rand.NewPCG(1, 2)).Uint64})
 	r := rand.New(rand.NewPCG(3, 4))
 	long := bytes.Repeat([]byte("0123456789abcdef"), 4000)

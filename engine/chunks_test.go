@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A collection adds, changes or removes its element number i, or some element if it has no names for them.
@@ -75,6 +76,7 @@ func countRows(rows *enginetest.Rows, prefix byte) (n int) {
 // TestChunks: a new collection takes a few rows, each later change is small, and removals finally replace the chunks. Store and
 // follower agree with the leader after every turn, also across restarts and failovers.
 func TestChunks(t *testing.T) {
+	testtier.Slow(t)
 	const n = 300
 	key := []byte("c")
 	for name, change := range collections() {

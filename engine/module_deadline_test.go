@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func newValue(db *engine.DB, key string) *engine.ModuleValue {
@@ -38,6 +39,7 @@ func dueValues(ks *engine.Keyspace) map[string]int64 {
 
 // A leader, a follower and a restarted keyspace must wake the same values while keys are renamed, moved, copied, flushed and rolled back.
 func TestDeadlinesAgainstScan(t *testing.T) {
+	testtier.Slow(t)
 	woken := 0
 	for seed := range uint64(8) {
 		r, rng := newReplicated(t), rand.New(rand.NewPCG(seed, 9))

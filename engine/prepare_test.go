@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var bulkSeeds = flag.Uint64("bulk-seeds", 12, "seeds of TestBulkChanges")
@@ -151,6 +152,7 @@ func (w bulkWork) unit(ks *engine.Keyspace, rows engine.RowWriter) (err error) {
 
 // Whatever way large changes take, the store, a follower and a repaired leader end up with the same data.
 func TestBulkChanges(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range testseed.Range(*bulkSeeds) {
 		leader, follower, stored := enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
 		leader.MinBulk = 40

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func (e entry) writeTo(w engine.RowWriter) {
@@ -18,6 +19,7 @@ func (e entry) writeTo(w engine.RowWriter) {
 
 // Two nodes lead in turn. Each ends its term with uncommitted turns, and is repaired from a store in which the other has continued.
 func TestRepair(t *testing.T) {
+	testtier.Slow(t)
 	seeds, repaired := uint64(40), 0
 	if testing.Short() {
 		seeds = 10

@@ -7,10 +7,12 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestRowsGiveTheKeyspace runs random units, rolled-back ones among them, and after every turn loads the rows into a new keyspace.
 func TestRowsGiveTheKeyspace(t *testing.T) {
+	testtier.Slow(t)
 	seeds, turns := uint64(300), 60
 	if testing.Short() {
 		seeds = 60
@@ -32,6 +34,7 @@ func TestRowsGiveTheKeyspace(t *testing.T) {
 
 // TestLoadGoesOn loads a keyspace now and then and goes on with the loaded one.
 func TestLoadGoesOn(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(40) {
 		ks, rows := enginetest.New(seed), &enginetest.Rows{}
 		w, rng := enginetest.NewWorkload(ks, seed), rand.New(rand.NewPCG(seed, 3))

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var exportSeeds = flag.Uint64("export-seeds", 60, "how many random exports to run")
@@ -43,6 +44,7 @@ func slotsOf(keys ...string) (set slots.Set) {
 
 // Random units run between tiny chunks. The target, its store and its follower must end with the source's digest.
 func TestExportUnderWrites(t *testing.T) {
+	testtier.Slow(t)
 	set := slotsOf("key:0", "key:1", "key:2", "key:3", "key:4", "key:5", "key:6", "key:7")
 	for seed := range testseed.Range(*exportSeeds) {
 		must := func(errs ...error) {

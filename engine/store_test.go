@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A collection that is stored at once must equal one that has grown element by element, also in its encoding.
 func TestStoreEqualsAdding(t *testing.T) {
+	testtier.Slow(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	grown, stored := []byte("grown"), []byte("stored")
 	for round := range 4000 {

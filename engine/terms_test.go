@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func setTerms(db *engine.DB, key string, terms ...[]byte) {
@@ -45,6 +46,7 @@ func scanForTerms(db *engine.DB, q engine.TermQuery) (keys [][]byte) {
 
 // TestTermsAgainstScan queries a leader, a follower and a restarted keyspace while keys are renamed, moved, expired, flushed and rolled back.
 func TestTermsAgainstScan(t *testing.T) {
+	testtier.Slow(t)
 	matches := 0
 	for seed := range uint64(12) {
 		r, rng := newReplicated(t), rand.New(rand.NewPCG(seed, 9))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Copies that fail: whatever call fails while one is made, the store itself goes on.
@@ -75,6 +76,7 @@ func TestFailedCopyIsNoHarm(t *testing.T) {
 // TestIncompleteCopiesAreRefused removes each file of a copy, or cuts it at every few bytes: what is left opens with the whole state or is
 // refused, in one line, and then nothing in it has changed.
 func TestIncompleteCopiesAreRefused(t *testing.T) {
+	testtier.Slow(t)
 	fs := vfs.NewMem()
 	s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Crash-clone: random units on a store whose file system can be cloned as a power failure or a kill would leave it. What is loaded from
@@ -219,6 +220,7 @@ func crashRounds(few int) uint64 {
 }
 
 func TestCrashCloneKeepsEveryAcknowledgedTurn(t *testing.T) {
+	testtier.Slow(t)
 	failures := 0
 	for seed := range testseed.Range(crashRounds(200)) {
 		if err := newCrashRun(seed).run(); err != nil {

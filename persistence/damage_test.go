@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence/wal"
 )
 
@@ -155,6 +156,7 @@ func reopen(o Options) ([32]byte, error) {
 // TestDamageIsFoundOrHarmless allows one exception: a WAL that has lost its tail looks like a write torn by a power
 // failure. The store then opens in an earlier committed state.
 func TestDamageIsFoundOrHarmless(t *testing.T) {
+	testtier.Slow(t)
 	intact, states, o := storeToDamage(t)
 	last := states[len(states)-1]
 	found, harmless, older := map[string]int{}, map[string]int{}, map[string]int{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -82,6 +83,7 @@ func TestWritesAreRefusedWhileTheDiskIsLow(t *testing.T) {
 
 // TestARealFullDisk fills a file system of 48 MB. Only root may mount one.
 func TestARealFullDisk(t *testing.T) {
+	testtier.Slow(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=48m"); err != nil {
 		t.Skipf("needs the right to mount a tmpfs: %v", err)

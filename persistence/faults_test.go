@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -169,6 +170,7 @@ var (
 
 // TestEveryFaultIsFatalOrHarmless makes every step-th call of a trace fail, and every single one with -every-fault.
 func TestEveryFaultIsFatalOrHarmless(t *testing.T) {
+	testtier.Slow(t)
 	turns, runs, fatal := recordTurns(120), 0, 0
 	if *everyFault {
 		turns = recordTurns(1000)

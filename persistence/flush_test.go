@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -36,6 +37,7 @@ func storedRows(t *testing.T, s *Store) map[string]string {
 // TestRowsAgainstModel commits random rows, with flushes and kills in between. Keys share long prefixes and differ in trailing
 // zeros. Values are edits of the previous ones, in every size that is stored differently. Some flushes need several tables.
 func TestRowsAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	seeds := min(crashRounds(8), 400)
 	if testing.Short() {
 		seeds = 4 // one for each choice of sizes

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Metamorphic runs: the same units under other policies, memtable and queue sizes, restarts, flushes and compactions end in the same state.
@@ -62,6 +63,7 @@ func metamorphicRun(t *testing.T, seed uint64, dice *rand.Rand) [32]byte {
 var metamorphicSeeds = flag.Int("seeds", 20, "seeds of TestConditionsDoNotChangeTheState")
 
 func TestConditionsDoNotChangeTheState(t *testing.T) {
+	testtier.Slow(t)
 	seeds := *metamorphicSeeds
 	if testing.Short() {
 		seeds = min(seeds, 5)

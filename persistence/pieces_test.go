@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Large values in Pebble.
@@ -95,6 +96,7 @@ func TestPiecesGoWithTheirValue(t *testing.T) {
 
 // TestHugeBatch: the values of a batch that is never copied lie in pieces, too.
 func TestHugeBatch(t *testing.T) {
+	testtier.Slow(t)
 	o := pieceOptions(t)
 	o.LargeBytes = 1 << 20
 	s, ks := mustOpen(t, o), enginetest.New(1)

@@ -12,9 +12,11 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func TestBoundariesFollowTheData(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		var live liveRows

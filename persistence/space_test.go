@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -116,6 +117,7 @@ func newChurn(t *testing.T, o Options, seed uint64) *churn {
 }
 
 func TestSpaceFollowsLiveData(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(4) {
 		fs := vfs.NewMem()
 		o := spaceOptions(t, fs)
@@ -179,6 +181,7 @@ func (s *slowTables) MaybeError(op errorfs.Op) error {
 func (*slowTables) String() string { return "slow tables" }
 
 func TestWritersWaitForCompactions(t *testing.T) {
+	testtier.Slow(t)
 	mem, slow := vfs.NewMem(), new(slowTables)
 	slow.delay.Store(int64(2 * time.Millisecond))
 	o := spaceOptions(t, errorfs.Wrap(mem, slow))
@@ -250,6 +253,7 @@ func (f *smallFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 // The WAL has a value that the disk cannot take a second time, as 0.3.0 could leave it.
 func TestOpenWithoutRoomForAFlush(t *testing.T) {
+	testtier.Slow(t)
 	for _, wayOut := range []string{"delete", "larger disk"} {
 		fs := newSmallFS(vfs.NewMem(), 8<<20)
 		o := spaceOptions(t, fs)
@@ -308,6 +312,7 @@ func TestOpenSaysHowMuchSpaceItNeeds(t *testing.T) {
 }
 
 func TestNoBackupKeepsTheDiskFull(t *testing.T) {
+	testtier.Slow(t)
 	fs := newSmallFS(vfs.NewMem(), 8<<20)
 	c := newChurn(t, spaceOptions(t, fs), 1)
 	defer mustClose(t, c.s)
@@ -339,6 +344,7 @@ func TestCommitWaitsForSpace(t *testing.T) {
 }
 
 func TestAbsorbKeepsTheOrder(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(300) {
 		rng, pool := rand.New(rand.NewPCG(seed, 7)), new(pagePool)
 		whole, halves := &writeBuffer{pool: pool}, []*writeBuffer{{pool: pool}, {pool: pool}}

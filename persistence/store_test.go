@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Opening, loading, closing, policies: the store without faults.
@@ -219,6 +220,7 @@ func TestQueueIsBounded(t *testing.T) {
 
 // TestLargeUnits commits units of many megabytes between small ones. They take other ways than usual, so that their rows are not copied.
 func TestLargeUnits(t *testing.T) {
+	testtier.Slow(t)
 	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.MemTableSize = 8 << 20

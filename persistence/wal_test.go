@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence/wal"
 )
 
@@ -78,6 +79,7 @@ func TestLogGivesBackWhatPebbleLacks(t *testing.T) {
 
 // TestTornLog cuts the log at every byte behind its head and flips one bit in each: whole commits come back, in order, and no more.
 func TestTornLog(t *testing.T) {
+	testtier.Slow(t)
 	fs, states := logged(t, 4)
 	const name = "d/store/wal.0"
 	whole := bytes.TrimRight(contents(t, fs, name), "\x00")
@@ -106,6 +108,7 @@ func TestTornLog(t *testing.T) {
 
 // TestDamagedLogIsRefused flips bits in a log of which each record was on disk before the next was written.
 func TestDamagedLogIsRefused(t *testing.T) {
+	testtier.Slow(t)
 	fs := crashfs.New()
 	s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 	var ends []int64

@@ -10,6 +10,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // links replaces the delays of the network while rate is not 0. Its chance is its own, so that it leaves the other runs as they are.
@@ -96,6 +98,7 @@ func simulateSlowLinks(seed uint64, shared bool) *world {
 }
 
 func TestSimulateSlowLinks(t *testing.T) {
+	testtier.Slow(t)
 	withoutChance(t)
 	deposed := false
 	for seed := range uint64(*simSeeds / 20) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var (
@@ -53,6 +54,7 @@ func simulate(p plan) (w *world) {
 
 // TestSimulate runs simulated clusters, one for each seed, and checks that they keep their promises.
 func TestSimulate(t *testing.T) {
+	testtier.Slow(t)
 	withoutChance(t)
 	if *simSeed != 0 {
 		p := bug(*simBug).plan(*simSeed)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // bulkWorld has the commands B.RUN key [n], whose callback is body, and B.READ, the same without writes. v is the value.
@@ -28,6 +30,7 @@ func bulkWorld(t testing.TB, body string) *world {
 // TestBulkAgainstLoops runs random operations, of which some are rolled back. While they run, the value is moved and the workspace
 // overwritten, as other clients may do during a preemption.
 func TestBulkAgainstLoops(t *testing.T) {
+	testtier.Slow(t)
 	model, err := os.ReadFile("testdata/bulk_model.lua")
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripting/types"
 )
 
@@ -28,6 +29,7 @@ return table.concat(out, ' ')`
 
 // TestNamesAreDescribed compares the descriptions for editors with the tables that scripts really find, here and on Redis.
 func TestNamesAreDescribed(t *testing.T) {
+	testtier.Slow(t)
 	w := newWorld(t)
 	loading := func(name string) bool {
 		return !strings.Contains(w.do("FUNCTION", "LOAD", "#!lua name=a\nlocal _ = "+name), "nonexistent")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -64,6 +65,7 @@ func checkShebang(t *testing.T, line string) {
 
 // FuzzShebang reads random first lines. Its seeds are every line of three of the bytes that mean something to the parser.
 func FuzzShebang(f *testing.F) {
+	testtier.Slow(f)
 	parts := []string{"\x00", " ", "\t", "\v", "\r", "\n", `"`, "'", `\`, `\x4`, "=", "a", "\xff"}
 	for _, a := range parts {
 		for _, b := range parts {
@@ -77,6 +79,7 @@ func FuzzShebang(f *testing.F) {
 
 // TestLongShebangs reads lines of a megabyte. A parser that took the square of their length would take hours.
 func TestLongShebangs(t *testing.T) {
+	testtier.Slow(t)
 	for _, part := range []string{" ", "a", "a ", `"`, `"" `, "''", `\`, `"\"`, `\"`, "\x00", " \x00", "=", "flags=,"} {
 		checkShebang(t, strings.Repeat(part, 1<<20/len(part)))
 		checkShebang(t, `"`+strings.Repeat(part, 1<<20/len(part)))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
 )
 
@@ -62,6 +63,7 @@ func script(t testing.TB, c *respclient.Client, name string) string {
 }
 
 func TestLockRelease(t *testing.T) {
+	testtier.Slow(t)
 	c := dial(t, redistest.Start(t))
 	sha := script(t, c, "lock_release")
 	want(t, c, "-1", "EVALSHA", sha, "1", "k", "me")
@@ -89,6 +91,7 @@ func TestLockRelease(t *testing.T) {
 }
 
 func TestLockReleaseRace(t *testing.T) {
+	testtier.Slow(t)
 	addr := redistest.Start(t)
 	c := dial(t, addr)
 	sha := script(t, c, "lock_release")
@@ -117,6 +120,7 @@ func TestLockReleaseRace(t *testing.T) {
 }
 
 func TestPage(t *testing.T) {
+	testtier.Slow(t)
 	c := dial(t, redistest.Start(t))
 	create, sha := script(t, c, "lb_create"), script(t, c, "lb_page")
 	page := func(board string, args ...string) []string {
@@ -148,6 +152,7 @@ func TestPage(t *testing.T) {
 }
 
 func TestSlidingLogArguments(t *testing.T) {
+	testtier.Slow(t)
 	c := dial(t, redistest.Start(t))
 	sha := script(t, c, "rl_sliding_log")
 	for _, bad := range []string{"0", "-1", "10001", "1.5", "x", "", "nan", "inf"} {
@@ -164,6 +169,7 @@ func TestSlidingLogArguments(t *testing.T) {
 }
 
 func TestSlidingLog(t *testing.T) {
+	testtier.Slow(t)
 	c := dial(t, redistest.Start(t))
 	sha := script(t, c, "rl_sliding_log")
 	call := func(key, limit, window, cost string) []int {
@@ -257,6 +263,7 @@ func (w *window) call(now, length int64, limit, cost int) [5]int64 {
 // the model: crowds in one microsecond, a clock set back, costs above the limit, calls on the very edge of
 // the window.
 func TestSlidingLogModel(t *testing.T) {
+	testtier.Slow(t)
 	c := dial(t, redistest.Start(t))
 	f, _, _ := scripts.LookupFunction("rl_sliding_log")
 	source := strings.ReplaceAll(f.Script, "redis.call('TIME')", "{ARGV[4], ARGV[5]}")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
 )
 
@@ -54,6 +55,7 @@ func TestBundledCodeWhileBusy(t *testing.T) {
 
 // TestBundledCodeHasNoUserLimits: each call is the first that loads its code, under limits that are smaller than that code.
 func TestBundledCodeHasNoUserLimits(t *testing.T) {
+	testtier.Slow(t)
 	s := startServer(t, nil)
 	c := newWire(t, s.Dial())
 	first := func(call string) string {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var followSeeds = flag.Int("follow-seeds", 10, "seeds of TestFollowCommands")
@@ -54,6 +55,7 @@ func randomCommand(rng *rand.Rand, lines []string) string {
 // TestFollowCommands runs random commands on the leader. After each, the follower has the same data. Now and then the other
 // node leads.
 func TestFollowCommands(t *testing.T) {
+	testtier.Slow(t)
 	lines := strings.FieldsFunc(randomCommands, func(r rune) bool { return r == '|' || r == '\n' })
 	c := newFakeCluster(t, 2, func(o *Options) {
 		for _, limit := range []string{"hash-max-listpack-entries", "set-max-listpack-entries", "set-max-intset-entries", "zset-max-listpack-entries", "list-max-listpack-size"} {

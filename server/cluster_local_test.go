@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -239,6 +240,7 @@ func (congested) Tune(time.Duration, int64) {}
 func (congested) Stalls() int64             { return 0 }
 
 func TestBackpressure(t *testing.T) {
+	testtier.Slow(t)
 	var excess atomic.Int64
 	c := newFakeCluster(t, 2, func(o *Options) {
 		open := o.OpenStore

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func TestBigKeys(t *testing.T) {
@@ -41,6 +43,7 @@ func TestBigKeys(t *testing.T) {
 
 // TestBigKeysBeside: while a client waits for the report, others are served, and the walk ends if it goes away.
 func TestBigKeysBeside(t *testing.T) {
+	testtier.Slow(t)
 	s := startServer(t, nil)
 	asking, other := newWire(t, s.Dial()), newWire(t, s.Dial())
 	id := asking.do("CLIENT ID")

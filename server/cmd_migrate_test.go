@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestMigrate moves keys to another server. The replies are those of Redis 7.0.15.
@@ -21,6 +22,7 @@ func TestMigrate(t *testing.T) {
 
 // TestMigrateToRedis moves the same keys to a real one.
 func TestMigrateToRedis(t *testing.T) {
+	testtier.Slow(t)
 	testMigrate(t, redistest.Start(t))
 }
 
@@ -96,6 +98,7 @@ func testMigrate(t *testing.T, target string) {
 
 // A RESTORE that arrived after MIGRATE has reported its timeout could replace a newer value.
 func TestMigrateDiscardsUnsentBytes(t *testing.T) {
+	testtier.Slow(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

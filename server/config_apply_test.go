@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/config"
 )
 
@@ -91,6 +92,7 @@ func TestRenamedCommands(t *testing.T) {
 // TestFailedConfigSetChangesNothing sets every parameter that can be changed, together with one that fails when it is put
 // into effect.
 func TestFailedConfigSetChangesNothing(t *testing.T) {
+	testtier.Slow(t)
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

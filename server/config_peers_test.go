@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func tempConfig(t *testing.T, text string) string {
@@ -35,6 +36,7 @@ func startWith(t *testing.T, file string, arguments ...[]string) *wire {
 
 // TestPeerConfiguration starts on each peer's parameters, rewritten file and users, with rules about all its commands.
 func TestPeerConfiguration(t *testing.T) {
+	testtier.Slow(t)
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {
 			file := tempConfig(t, "")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -48,7 +49,10 @@ func (w *wire) expectResponse(method, want string) {
 func TestHalfClosedRequests(t *testing.T) { halfCloseRequests(t, 0) }
 
 // The follower must reach the leader within a second of real time.
-func TestHalfClosedRequestsThroughAFollower(t *testing.T) { halfCloseRequests(t, 1) }
+func TestHalfClosedRequestsThroughAFollower(t *testing.T) {
+	testtier.Slow(t)
+	halfCloseRequests(t, 1)
+}
 
 func halfCloseRequests(t *testing.T, i int) {
 	c, nodes := restGroup(t)

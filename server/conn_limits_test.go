@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/internal/transport"
 )
 
@@ -189,6 +190,7 @@ func TestRESTTrafficIsCountedOnce(t *testing.T) {
 
 // A client that writes its whole pipeline before it reads must not be stuck behind its own replies when the leader changes.
 func TestUnreadPipelineSurvivesAFailover(t *testing.T) {
+	testtier.SlowSubtests(t, "on_a_thread")
 	failOverBehindAPipeline(t, nil)
 	t.Run("on a thread", func(t *testing.T) { failOverBehindAPipeline(t, withThreads) })
 }

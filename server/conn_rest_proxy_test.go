@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -98,6 +99,7 @@ func (c restClient) send(method, path string, body io.Reader) string {
 }
 
 func TestBehindNginx(t *testing.T) {
+	testtier.Slow(t)
 	direct, w, _ := startREST(t, nil)
 	methods := []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost}
 	c := direct.behindNginx(direct.url)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A waitRig is a group of two, with a client whose pipeline is `command; ECHO end`.
@@ -241,6 +242,7 @@ func TestEveryWaitMeetsEveryEnding(t *testing.T) {
 
 // Redis has three of the waits. Its script cannot wait for a signal, so that one runs for 0.3 s.
 func TestWaitsEndAsInRedis(t *testing.T) {
+	testtier.Slow(t)
 	const script = `EVAL "local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end ` +
 		`local from = now() while now() < from + 0.3 do end" 0`
 	for name, around := range map[string][2]string{

@@ -6,11 +6,13 @@ import (
 	"weak"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestReloadFreesKeyspace: a node that loads its keyspace again must not keep the old one, or it needs twice the memory.
 func TestReloadFreesKeyspace(t *testing.T) {
+	testtier.Slow(t)
 	c := newFakeCluster(t, 3, nil)
 	w := c.dial(0)
 	w.until("OK", "SET k v")

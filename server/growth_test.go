@@ -5,10 +5,13 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestFunctionLoadIsLinear compares allocated bytes, which unlike time do not depend on the machine.
 func TestFunctionLoadIsLinear(t *testing.T) {
+	testtier.Slow(t)
 	w := newWire(t, startServer(t, func(o *Options) { o.Guest = true }).Dial())
 	next := 0
 	load := func(n int) (bytesEach uint64) {

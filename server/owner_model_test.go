@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var ownerSeeds = flag.Int("owner-seeds", 20, "seeds of TestOwnerModel")
@@ -157,6 +158,7 @@ func runOwnerModel(t *testing.T, seed int, plant func(*Server)) (history string,
 }
 
 func TestOwnerModel(t *testing.T) {
+	testtier.Slow(t)
 	total := 0
 	for seed := range testseed.Range(*ownerSeeds) {
 		history, elevated := runOwnerModel(t, seed, func(*Server) {})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -341,6 +342,7 @@ func TestPanicThatStopsTheProcess(t *testing.T) {
 
 // A panic leaves libraries, scripts and users whole, too.
 func TestPanicOfACommandWithRowsOfItsOwn(t *testing.T) {
+	testtier.Slow(t)
 	p := startPlanted(t, nil)
 	c := newWire(t, p.Dial())
 	library := func(name string) string {

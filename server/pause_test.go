@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -69,6 +70,7 @@ var expiring = []string{
 // TestPauseAtAnyCommand begins and ends pauses between, and within transactions of, commands on keys that expire meanwhile. The engine's
 // own check runs after each.
 func TestPauseAtAnyCommand(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		p := newPausing(t)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -392,6 +393,7 @@ func forLiveSeeds(t *testing.T, f func(t *testing.T, seed int)) {
 }
 
 func TestLiveModel(t *testing.T) {
+	testtier.Slow(t)
 	forLiveSeeds(t, func(t *testing.T, seed int) {
 		c, leader := newFakeCluster(t, 3, func(o *Options) { o.Config["live-min-interval"] = "1" }), 0
 		c.change(func() { c.format = engine.ChunkedFormat })
@@ -423,6 +425,7 @@ func TestLiveModel(t *testing.T) {
 }
 
 func TestLiveModelOnShards(t *testing.T) {
+	testtier.Slow(t)
 	bin := proctest.Build(t)
 	forLiveSeeds(t, func(t *testing.T, seed int) {
 		shards := proctest.StartShards(t, bin, 2, 3, proctest.DefaultTimeouts)
@@ -462,6 +465,7 @@ func TestLiveModelOnShards(t *testing.T) {
 
 // The model must notice if the keyspace fails to announce one kind of change.
 func TestLiveModelFindsMissedInvalidation(t *testing.T) {
+	testtier.Slow(t)
 	for name, missed := range map[string]func(d engine.Dependency) bool{
 		"keys":   func(d engine.Dependency) bool { return d > engine.OnExpiry && d%2 == 0 },
 		"views":  func(d engine.Dependency) bool { return d < engine.OnEverything },

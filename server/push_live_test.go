@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/pubsub"
 )
@@ -325,6 +326,7 @@ func TestLiveEviction(t *testing.T) {
 }
 
 func TestLiveSlowSubscriber(t *testing.T) {
+	testtier.Slow(t)
 	s := startServer(t, func(o *Options) {
 		o.Addr, o.Config["live-min-interval"], o.Config["live-cpu-percent"] = "127.0.0.1:0", "0", "100"
 		o.Config["client-output-buffer-limit"] = "pubsub 1mb 0 0"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/docpage"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -50,6 +51,7 @@ var undeclaredOptions = map[string]string{
 }
 
 func TestReferencePageOfAbsentCommands(t *testing.T) {
+	testtier.Slow(t)
 	own, absent := commandDocs(t, startServer(t, nil).Dial()), map[string]string{}
 	for server, peer := range map[string]redistest.Peer{"Redis": redistest.Redis88, "Valkey": redistest.Valkey91} {
 		nc, err := net.Dial("tcp", peer.Start(t))

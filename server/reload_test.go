@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server/logs"
 )
@@ -97,6 +98,7 @@ func (l *life) expect(line, want string) {
 
 // TestWhatCannotBeAppliedIsSetAside: it does not keep the server from starting, is named, gives nobody a right, and can be repaired.
 func TestWhatCannotBeAppliedIsSetAside(t *testing.T) {
+	testtier.Slow(t)
 	l := newLife(t)
 	// The second library loops unless another one was loaded before it, which is gone by the next start.
 	l.must(`FUNCTION LOAD "#!lua name=base\nlocal n = 0 redis.export{next=function() n = n + 1 return n end}"`,
@@ -155,6 +157,7 @@ func TestAUserWhoseRulesAreRefusedMayDoNothing(t *testing.T) {
 // TestWhatWasAcceptedLoadsAgain sends random SCRIPT, FUNCTION, ACL and CONFIG commands. Whatever the server has accepted of them, it comes
 // up after a crash, in the same state. Run it with -args -reloads 100000 for more rounds.
 func TestWhatWasAcceptedLoadsAgain(t *testing.T) {
+	testtier.Slow(t)
 	seeds := max(1, *reloadRounds/restarts)
 	if testing.Short() {
 		seeds = 3 // one for each place that holds users

@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -178,6 +179,7 @@ func applicable(f corpus.File, differences map[string][]string) *corpus.File {
 }
 
 func TestSessionsOnEveryRoute(t *testing.T) {
+	testtier.Slow(t)
 	files, err := corpus.Glob("testdata/sessions")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no sessions", err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // countingStore counts the rows of each batch, and keeps none.
@@ -27,6 +28,7 @@ func fillWith(w *wire, n int, call string) {
 
 // Between two yield points a command changes few elements. And it leaves the commit few rows, or else has encoded them itself.
 func TestWorkBetweenYieldPoints(t *testing.T) {
+	testtier.Slow(t)
 	const (
 		n, few                  = 40_000, 3000
 		list, set, hash         = "'RPUSH', 'k', 'e' .. i % 2", "'SADD', 'k', 'new' .. i - 1", "'HSET', 'k', 'new' .. i - 1, i"

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/poll"
 )
@@ -85,6 +86,7 @@ func slowReader(t *testing.T, more string) (slow, other *wire) {
 
 // TestSlowReader: whoever does not read gets no more replies, and all of them later.
 func TestSlowReader(t *testing.T) {
+	testtier.Slow(t)
 	slow, _ := slowReader(t, "PING\r\n")
 	want := strconv.Quote(strings.Repeat("x", 100_000))
 	for i := range 1000 {
@@ -143,6 +145,7 @@ func TestRoomForAClientThatHasGone(t *testing.T) {
 
 // TestFastSender: what a client sends while its commands wait for others stays in the socket, not in the server's memory.
 func TestFastSender(t *testing.T) {
+	testtier.Slow(t)
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
 	fast, other := dialNet(t, s.Addr()), newWire(t, dialNet(t, s.Addr()))
 	commands := []byte(strings.Repeat("BITCOUNT b\r\n", 1<<20)) // 12 MB, 0.5 ms each

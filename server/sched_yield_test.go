@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -51,6 +52,7 @@ func (h *heldCommand) await(t *testing.T) {
 
 // Long commands reply what they would reply alone, while others read and change everything else. So do those that scripts call.
 func TestOthersAreServedBesideALongCommand(t *testing.T) {
+	testtier.Slow(t)
 	const n = 3000
 	fill := func(w *wire) {
 		set, hash, zset, list := []string{"SADD set"}, []string{"HSET hash"}, []string{"ZADD zset"}, []string{"RPUSH list"}

@@ -8,12 +8,14 @@ import (
 	"testing/fstest"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/internal/gctuner"
 )
 
 // The server is told of a cgroup that has 128 MB more than the process uses. The room for scripts shrinks with what other tests have left
 // in the process: the reserve grows with the limit, and Go keeps the metadata of its largest heap.
 func TestScriptsStopBelowTheCgroupLimit(t *testing.T) {
+	testtier.Slow(t)
 	if !proctest.InOwnProcess(t) {
 		return
 	}

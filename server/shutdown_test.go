@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -67,6 +68,7 @@ func TestShutdownStopsNoQueuedScript(t *testing.T) {
 
 // The reader must not stall for a second of real time.
 func TestShutdownSendsLongReplies(t *testing.T) {
+	testtier.Slow(t)
 	const size = 48 << 20
 	for _, threads := range []string{"1", "4"} {
 		t.Run("io-threads "+threads, func(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"unsafe"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // entry makes a block as callers do: [value u32][key length u32][key].
@@ -142,6 +144,7 @@ func FuzzAgainstMap(f *testing.F) {
 
 // TestScanGuarantee scans while the table grows and shrinks by large factors; what was there throughout is reported.
 func TestScanGuarantee(t *testing.T) {
+	testtier.Slow(t)
 	r := rand.New(rand.NewPCG(2, 3))
 	for round := range 40 {
 		d := New(8)
@@ -258,6 +261,7 @@ func TestReserve(t *testing.T) {
 }
 
 func TestTableBytesPerEntry(t *testing.T) {
+	testtier.Slow(t)
 	for _, n := range []int{100, 1000, 10_000, 100_000, 150_000} {
 		used, tables := 0, max(1, 200_000/n) // a small table is larger or smaller by chance: each has a hash function of its own
 		for range tables {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // store is what durable rows would be: it learns only from reported changes.
@@ -185,6 +187,7 @@ func remove(t testing.TB, l *List, m []string, elem string, count int, ch Change
 }
 
 func TestAgainstSlice(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		l, st := New(), &store{rows: map[int64]string{}, t: t}

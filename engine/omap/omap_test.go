@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestAgainstModel grows maps to three levels and empties them again.
 func TestAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range uint64(6) {
 		rng, m, model := rand.New(rand.NewPCG(seed, 1)), &Map{}, map[string][]byte{}
 		valueSize := []int{10, 700, 3000}[seed%3]

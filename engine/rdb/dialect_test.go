@@ -12,10 +12,12 @@ import (
 
 	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestPeers reads each value of a peer from DUMP and from its file, and restores it on the other peer.
 func TestPeers(t *testing.T) {
+	testtier.Slow(t)
 	const group = "XADD k 1 a b;XADD k 2 a b;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >"
 	const fields = "HSET k a 1 b 2;HPEXPIREAT k 9999999999999 FIELDS 1 a"
 	dir := t.TempDir()

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // writeFile returns what f writes as a file.
@@ -220,6 +222,7 @@ func allocated() uint64 {
 
 // TestDamagedFiles cuts a file everywhere, and flips a bit of every seventh byte.
 func TestDamagedFiles(t *testing.T) {
+	testtier.Slow(t)
 	b, want := everything(t, 200)
 	for n := range b {
 		got, err := readFile(bytes.NewReader(b[:n]))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 type pair struct {
@@ -104,6 +105,7 @@ func probeAll(t testing.TB, z *Sorted, m model, r *rand.Rand) {
 }
 
 func TestAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	for _, span := range []int{5, 300, 6000} {
 		r := rand.New(rand.NewPCG(1, uint64(span)))
 		z, m := New().Sorted, model{}

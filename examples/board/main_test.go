@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 func TestBoard(t *testing.T) {
 	srv, c := exampletest.Serve(t, handler)

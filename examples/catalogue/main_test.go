@@ -8,7 +8,10 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 func TestCatalogue(t *testing.T) {
 	db := newDatabase()

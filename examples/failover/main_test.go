@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 // TestCount kills the leader while the program counts: it goes on, and its lock is never lost.
 func TestCount(t *testing.T) {

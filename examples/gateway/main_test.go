@@ -5,7 +5,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 func TestGateway(t *testing.T) {
 	srv, _ := exampletest.Serve(t, handler)

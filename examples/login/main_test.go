@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 func TestLogin(t *testing.T) {
 	srv, _ := exampletest.Serve(t, handler)

@@ -18,7 +18,10 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 func TestLibrary(t *testing.T) {
 	evald := proctest.Build(t)

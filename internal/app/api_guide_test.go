@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestAPIGuide runs the example of docs/build/api.md, and then takes its library through a rollback and an import.
 func TestAPIGuide(t *testing.T) {
+	testtier.Slow(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl: ", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -35,6 +36,7 @@ func patientMain() {
 // command "ready ADDR" waits for a PONG. "hangup FILE" sends SIGHUP to the background process and waits for the
 // file that it makes.
 func TestProgram(t *testing.T) {
+	testtier.SlowSubtests(t, "baseline", "bench", "breaking", "deploycluster", "importcluster", "includes")
 	authority := certtest.New(t)
 	authority.Issue("server", nil)
 	authority.Issue("ann", nil)

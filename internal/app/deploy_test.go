@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Redis gets the same verdict, and counts no error.
 func TestDeployToRedis(t *testing.T) {
+	testtier.Slow(t)
 	dir, addr := t.TempDir(), redistest.Start(t)
 	evald := func(want string, args ...string) {
 		t.Helper()

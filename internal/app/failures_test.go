@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const failingLibrary = `#!lua name=a
@@ -45,6 +46,7 @@ func luaTest(t *testing.T, library, tests string, args ...string) string {
 }
 
 func TestLuaTestShowsFailures(t *testing.T) {
+	testtier.Slow(t)
 	for name, c := range map[string]struct{ body, want string }{ // the parts of want are separated by |
 		"timer": {"redis.fcall('start', 'k')\nclock.advance(1000)", "a_test.lua:3:1: the callback later failed|a.lua:3:3: late k"},
 		"consumer": {"redis.call('XADD', 'sales', '*', 'cents', 'x')",

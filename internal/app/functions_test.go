@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -97,6 +98,7 @@ func (p *program) until(text string) (lines []string) {
 
 // From saving a file to new behaviour: the figure is in the log of the test.
 func TestDevTakesChangesAtOnce(t *testing.T) {
+	testtier.Slow(t)
 	dir, addr := t.TempDir(), proctest.FreeAddr(t)
 	file := filepath.Join(dir, "version.lua")
 	save := func(version string) {
@@ -193,6 +195,7 @@ func TestDevTakesChangesAtOnce(t *testing.T) {
 
 // The same tests run on a real Redis, which is left as it was.
 func TestTestsOnRedis(t *testing.T) {
+	testtier.Slow(t)
 	dir, addr := t.TempDir(), redistest.Start(t)
 	c, err := respclient.Dial(t.Context(), addr)
 	if err != nil {
@@ -242,6 +245,7 @@ func TestPatternStories(t *testing.T) {
 }
 
 func TestExampleModules(t *testing.T) {
+	testtier.Slow(t)
 	for _, args := range [][]string{{"test"}, {"check", "--strict"}} {
 		if out, err := exec.Command("evald", append(args, "../../examples/modules")...).CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -274,6 +278,7 @@ var fenced = regexp.MustCompile("(?s)([^\n]*)\n+```(\\w*)\n(.*?)```")
 // before it names, or is added to that file if the line says so. A block with "$ " runs commands, and compares what they print.
 // A block in the language "log" is what evald dev prints next.
 func TestFunctionsGuide(t *testing.T) {
+	testtier.Slow(t)
 	if _, err := exec.LookPath("redis-cli"); err != nil {
 		t.Skip("needs redis-cli on PATH: ", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -122,6 +123,7 @@ func lacksLibrary(args []string) string {
 }
 
 func TestImportIntoServerThatLacksTypes(t *testing.T) {
+	testtier.Slow(t)
 	run := func(t *testing.T, succeeds bool, want string, args ...string) { // the parts of want are separated by |
 		t.Helper()
 		out, err := exec.Command("evald", args...).CombinedOutput()

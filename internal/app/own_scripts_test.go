@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func wantEvald(t *testing.T, want string, args ...string) {
@@ -30,6 +31,7 @@ func TestRecipesOnEvald(t *testing.T) {
 }
 
 func TestRecipesOnRedis(t *testing.T) {
+	testtier.Slow(t)
 	addr := redistest.Start(t)
 	wantEvald(t, "8 scripts\nnote: Redis stores no names", "deploy", "--to", addr, "../../scripts/recipes")
 	wantEvald(t, "nothing to change", "deploy", "--to", addr, "../../scripts/recipes")
@@ -38,6 +40,7 @@ func TestRecipesOnRedis(t *testing.T) {
 
 // TestBringYourScripts saves the Lua blocks of docs/start/bring-your-scripts.md, and runs its shell blocks.
 func TestBringYourScripts(t *testing.T) {
+	testtier.Slow(t)
 	page, err := os.ReadFile("../../docs/start/bring-your-scripts.md")
 	if err != nil {
 		t.Fatal(err)

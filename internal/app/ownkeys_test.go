@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -62,6 +63,7 @@ func TestToolsDeleteOnlyTheirKeys(t *testing.T) {
 }
 
 func TestCleanupOnRedis(t *testing.T) {
+	testtier.Slow(t)
 	toolsDeleteOnlyTheirKeys(t, func(t *testing.T) string { return redistest.Start(t) })
 }
 

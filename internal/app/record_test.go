@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -89,6 +90,7 @@ func writeScript(t *testing.T, path, source string) {
 }
 
 func TestRecordAndReplay(t *testing.T) {
+	testtier.Slow(t)
 	dir, addr, other := t.TempDir(), proctest.FreeAddr(t), proctest.FreeAddr(t)
 	startProgram(t, dir, "serve", "--addr", addr, "--dir", "data", "--set", "appendfsync=no").until("Ready to accept")
 	startProgram(t, dir, "serve", "--addr", other, "--in-memory").until("Ready to accept")
@@ -147,6 +149,7 @@ func TestRecordAndReplay(t *testing.T) {
 
 // Redis does not show when it forks. A recording may be inexact, but must then say so.
 func TestRecordOnPeers(t *testing.T) {
+	testtier.Slow(t)
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {
 			dir, addr, exacts := t.TempDir(), peer.Start(t), 0
@@ -169,6 +172,7 @@ func TestRecordOnPeers(t *testing.T) {
 }
 
 func TestRecordThroughAFailover(t *testing.T) {
+	testtier.Slow(t)
 	dir, addr, other := t.TempDir(), proctest.FreeAddr(t), proctest.FreeAddr(t)
 	startProgram(t, dir, "serve", "--addr", addr, "--in-memory").until("Ready to accept")
 	startProgram(t, dir, "serve", "--addr", other, "--in-memory").until("Ready to accept")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // luaProject writes a library for each name.
@@ -46,6 +47,7 @@ func deployedShop(t *testing.T) (addr string, libraries map[string]string) {
 }
 
 func TestOneVerdict(t *testing.T) {
+	testtier.Slow(t)
 	addr, deployed := deployedShop(t)
 	for _, c := range []struct{ library, code, problem string }{
 		{"money", "redis.export{pence = function() return 100 end}", "exports no cents"},
@@ -70,6 +72,7 @@ func TestOneVerdict(t *testing.T) {
 }
 
 func TestVerdictIncludesServedLibraries(t *testing.T) {
+	testtier.Slow(t)
 	addr, _ := deployedShop(t)
 	renamed := luaProject(t, map[string]string{"money": "redis.export{pence = function() return 100 end}"})
 	wantVerdict(t, "(library shop on the server):2:", "deploy", "--to", addr, renamed)

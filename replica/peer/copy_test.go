@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -209,6 +210,7 @@ type crampedNode struct {
 func (n crampedNode) SnapshotRoom() (int64, bool) { return n.room, true }
 
 func TestCopyThatDoesNotFit(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
 	a.store = writeStore(t, 2, 3)

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -84,6 +85,7 @@ func TestOneWorkingDirection(t *testing.T) {
 }
 
 func TestWithReleasedProtocol(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	old := newNode(t, 2, freePort(t), func(o *Options) { o.newest = sessionProtocol })
 	a := newNode(t, 1, freePort(t), nil)
@@ -123,6 +125,7 @@ func TestWithReleasedProtocol(t *testing.T) {
 }
 
 func TestManyStreamsAndASlowReader(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	a, b := pair(t)
 	var lookups atomic.Int32
@@ -159,6 +162,7 @@ func (n *node) member2() (*remote, error) { return n.Transport.member(2) }
 
 // A write that is held up in the network is delivered only if its client has not left meanwhile.
 func TestAbandonedWriteDoesNotArrive(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
 	got := make(chan string, 10)
@@ -200,6 +204,7 @@ func TestAbandonedWriteDoesNotArrive(t *testing.T) {
 
 // The heartbeats of the other channels must not hide one that is stuck.
 func TestStuckChannelIsReset(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	a, b := pair(t)
 	a.Members([]cluster.Node{b.member()})

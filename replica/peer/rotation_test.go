@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // nodeWith returns a node with a secret and an alternate. All share one salt, so that a listener derives no key.
@@ -24,6 +25,7 @@ func nodeWith(t *testing.T, id uint64, secrets [2]string, newest byte) *node {
 
 // Two nodes connect in both directions if they share any secret. Each reports the other if it needs its alternate for that.
 func TestAlternateSecret(t *testing.T) {
+	testtier.Slow(t)
 	for _, tt := range []struct {
 		name               string
 		a, b               [2]string
@@ -80,6 +82,7 @@ func checkReport(t *testing.T, n, other *node, reports bool) {
 
 // A node of 0.4.0 dials once for each proxied client, so a listener must not derive a key each time. Strangers get no cache entry.
 func TestBothKeysAreCached(t *testing.T) {
+	testtier.Slow(t)
 	listener := patientHandshaker(t, Options{Secret: "new", AlternateSecret: "s"})
 	for secret, want := range map[string]error{"s": nil, "wrong": errSecret} {
 		dialer := key(t, secret)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -193,6 +194,7 @@ func testTampering(t *testing.T, secret *handshaker) {
 }
 
 func TestNegotiation(t *testing.T) {
+	testtier.Slow(t)
 	current, old := key(t, "s"), key(t, "s")
 	old.newest = legacyProtocol
 	strict := patientHandshaker(t, Options{Secret: "s", RefuseLegacy: true})

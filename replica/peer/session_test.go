@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -75,6 +76,7 @@ func connected(t *testing.T, dial func(a *node, port int) (net.Conn, error)) (ne
 }
 
 func TestSilenceEndsBothEnds(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	for name, dial := range map[string]func(a *node, port int) (net.Conn, error){
 		"shard": func(a *node, port int) (net.Conn, error) {
@@ -106,6 +108,7 @@ func TestSilenceEndsBothEnds(t *testing.T) {
 
 // A reader that takes longer than any timeout, with all buffers full, is not silence.
 func TestSlowReaderKeepsItsConnection(t *testing.T) {
+	testtier.Slow(t)
 	t.Parallel()
 	near, far, _ := connected(t, func(a *node, port int) (net.Conn, error) {
 		return a.DialNode(t.Context(), cluster.Node{Host: "127.0.0.1", Port: port})

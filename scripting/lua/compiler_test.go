@@ -16,6 +16,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripting/internal/jit"
 )
@@ -204,6 +205,7 @@ func compareLoops(seed uint64) (difference string, traces int64) {
 }
 
 func TestCompiledLoops(t *testing.T) {
+	testtier.Slow(t)
 	needCompiler(t)
 	defer runtime.KeepAlive(make([]byte, 32<<20)) // with a tiny heap the collector would keep the loops interpreted
 	var programs, traces int64
@@ -308,6 +310,7 @@ func TestCodeMemory(t *testing.T) {
 
 // The only references to young tables move between two arrays while the collector runs.
 func TestCompiledLoopsMovePointers(t *testing.T) {
+	testtier.Slow(t)
 	needCompiler(t)
 	done := make(chan struct{})
 	defer close(done)

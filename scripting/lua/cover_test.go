@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Coverage tells the lines that have run, and changes no result.
@@ -82,6 +84,7 @@ return t[1] == 10 and #t or 'wrong'`
 
 // Random programs give the same results with marks in them.
 func TestCoverChangesNothing(t *testing.T) {
+	testtier.Slow(t)
 	s := New()
 	result := func(source string, cover bool) (text string) {
 		p, err := s.Load(source, "@x")

@@ -8,6 +8,8 @@ import (
 	"runtime/metrics"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var recordHostile = flag.Bool("record-hostile", false, "record in testdata/hostile.txt how each script ends")
@@ -91,6 +93,7 @@ try(function() return getfenv(0) == _G and getfenv(1) == _G and getfenv(string.r
 return table.concat(out, '\n')`
 
 func TestHostile(t *testing.T) {
+	testtier.Slow(t)
 	if testing.Short() {
 		t.Skip("takes half a minute: make lua-hostile")
 	}
@@ -138,6 +141,7 @@ func TestHostile(t *testing.T) {
 
 // TestHostileMemory runs the same scripts with so little memory and so many steps that the memory runs out first.
 func TestHostileMemory(t *testing.T) {
+	testtier.Slow(t)
 	if testing.Short() {
 		t.Skip("takes ten seconds: make lua-hostile")
 	}

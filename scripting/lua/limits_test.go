@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func mustLoad(t testing.TB, s *State, source string) *Proto {
@@ -118,6 +120,7 @@ func TestStop(t *testing.T) {
 
 // TestMemory runs scripts that take ever more memory.
 func TestMemory(t *testing.T) {
+	testtier.Slow(t)
 	s := New()
 	const limit = 16 << 20
 	for _, source := range []string{

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // allProtos returns p and the functions in it.
@@ -80,6 +82,7 @@ func TestHookLines(t *testing.T) {
 
 // A hook that looks at everything and runs code does not change what scripts do.
 func TestHookChangesNothing(t *testing.T) {
+	testtier.Slow(t)
 	files, err := filepath.Glob("testdata/lib/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no golden files: %v", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // Scripts truncate these results, so an error in the last bit changes an integer.
@@ -41,6 +42,7 @@ for i = 1, #out do out[i] = string.format('%%.17g', out[i]) end
 return table.concat(out, ' ')`
 
 func TestMathAgainstRedis(t *testing.T) {
+	testtier.Slow(t)
 	redis := liveredis.StartPeer(t, redistest.Peer{Name: *diffPeer})
 	for _, group := range []struct {
 		ulps        int64 // the largest difference

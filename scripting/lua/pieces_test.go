@@ -8,6 +8,8 @@ import (
 	"math/rand"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // running returns a state that behaves as one with a run under way, whose host is asked all the time.
@@ -52,6 +54,7 @@ func TestIndexInPieces(t *testing.T) {
 
 // A long number is what it is in exact arithmetic.
 func TestLongNumbers(t *testing.T) {
+	testtier.Slow(t)
 	asked := 0
 	s := running(&asked)
 	rnd := rand.New(rand.NewSource(1))
@@ -137,6 +140,7 @@ func TestGrowthStopped(t *testing.T) {
 
 // A run is stopped in the middle of what is one call of a library function, or one operator, to it.
 func TestStoppedInside(t *testing.T) {
+	testtier.Slow(t)
 	errStop := errors.New("stop")
 	const before = `local A, B = string.rep('a', 4e6), string.rep('a', 4e6) local D, P = string.rep('1', 4e6), string.rep('a', 1e5) .. 'b'
 		local J = '[' .. string.rep('1,', 1e6) .. '1]' local S = string.rep('a = a + 1 ', 4e4) local N, E = {}, {}

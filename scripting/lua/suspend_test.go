@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -79,6 +80,7 @@ func (r *interrupter) slice() error {
 }
 
 func TestLibraryWithPreemption(t *testing.T) {
+	testtier.Slow(t)
 	files, err := filepath.Glob("testdata/lib/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no golden files: %v", err)
@@ -130,6 +132,7 @@ var longOperations = []string{
 }
 
 func TestLongOperationsWithPreemption(t *testing.T) {
+	testtier.Slow(t)
 	r := newInterrupter(t)
 	for _, script := range longOperations {
 		r.add(script)
@@ -179,6 +182,7 @@ func TestWaits(t *testing.T) {
 
 // TestHostPanicPassesThrough: the host rolls a preempted run back by a panic in OnSlice. No operation may replace or catch it.
 func TestHostPanicPassesThrough(t *testing.T) {
+	testtier.Slow(t)
 	type conflict struct{}
 	r := newInterrupter(t)
 	for _, script := range longOperations {

@@ -15,9 +15,12 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
+
+const _ = testtier.SlowPackage
 
 // TestMain runs more tests at once than there are cores, because they mostly wait for the archive's next second.
 func TestMain(m *testing.M) {

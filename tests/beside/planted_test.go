@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var plant = flag.Bool("planted", false, "build servers with a bug each, and see whether their histories tell")
@@ -31,6 +33,7 @@ var bugs = []bug{
 
 // TestPlantedBugs builds a server with each bug, and expects a history without a serial order.
 func TestPlantedBugs(t *testing.T) {
+	testtier.Slow(t)
 	for _, b := range bugs {
 		t.Run(b.name, func(t *testing.T) {
 			path, source := b.plant(t)

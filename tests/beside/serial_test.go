@@ -19,6 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/tidwall/resp"
 )
@@ -36,6 +37,7 @@ var (
 // TestSerial lets clients run random programs at the same time, some of which take long, fail or are killed, and finds an
 // order that explains every reply. Now and then the server is killed in the middle.
 func TestSerial(t *testing.T) {
+	testtier.Slow(t)
 	bin := proctest.Build(t)
 	l := newLab(t, bin)
 	began := time.Now()

@@ -28,7 +28,10 @@ import (
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	minutes = flag.Float64("minutes", 0.25, "how long faults are injected; TestChaos continues until it has injected every kind")

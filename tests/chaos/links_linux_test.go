@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -137,6 +138,7 @@ func (r *run) load(ctx context.Context, n *node, keys, count int) int {
 }
 
 func TestLargeWritesOnSlowLinks(t *testing.T) {
+	testtier.Alone(t) // any election fails it, and this process forwards the nodes' packets
 	if !inLab(t) {
 		return
 	}
@@ -156,6 +158,7 @@ func TestLargeWritesOnSlowLinks(t *testing.T) {
 
 // A writer that outruns the link is slowed down, and others get past it.
 func TestBulkLoadOnSlowLink(t *testing.T) {
+	testtier.Alone(t) // any election fails it, and this process forwards the nodes' packets
 	if !inLab(t) {
 		return
 	}
@@ -244,6 +247,7 @@ func closeAll(clients []*respclient.Client) {
 }
 
 func TestConnectionStorm(t *testing.T) {
+	testtier.Alone(t) // any election fails it, and this process forwards the nodes' packets
 	if !inLab(t) {
 		return
 	}

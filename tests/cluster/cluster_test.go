@@ -13,7 +13,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	seed  = flag.Uint64("seed", 1, "of the moments at which processes are killed")

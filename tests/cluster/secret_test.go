@@ -20,6 +20,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var rotateFrom = flag.String("rotate-from", "", "path of a released executable, with which TestSecretRotation starts its clusters")
@@ -31,6 +32,8 @@ var (
 )
 
 func TestSecretRotation(t *testing.T) {
+	// No write may be refused while one machine restarts, so the other two must not be starved of CPU time for an election timeout.
+	testtier.Alone(t)
 	t.Parallel()
 	t.Run("group", func(t *testing.T) { testSecretRotation(t, 0, "foo") })
 	t.Run("shards", func(t *testing.T) { testSecretRotation(t, 2, "bar", "foo") })

@@ -23,7 +23,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	record  = flag.String("record", "", "record this `commit` into testdata")

@@ -14,8 +14,11 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 // newBrowser starts a Chromium that ends with the test.
 func newBrowser(t *testing.T) context.Context {

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -76,6 +77,7 @@ func wrappable(args []string) bool {
 }
 
 func TestOverTCP(t *testing.T) {
+	testtier.SlowSubtests(t, "multi", "script")
 	bin := proctest.Build(t)
 	list, err := corpus.Glob(files)
 	if err != nil {

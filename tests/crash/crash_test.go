@@ -15,7 +15,10 @@ import (
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var rounds = flag.Int("rounds", 9, "how often the server is killed")
 

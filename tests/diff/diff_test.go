@@ -10,7 +10,10 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	commands = flag.Int("commands", 5000, "how many commands to compare")

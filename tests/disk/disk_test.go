@@ -17,8 +17,11 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 const (
 	kb = 1 << 10

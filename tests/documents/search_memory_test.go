@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const fillTagged = `for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do
@@ -50,6 +51,7 @@ func (c conn) peakBelow(t *testing.T, mb float64) {
 }
 
 func TestIndexBuildsStopAtMaxMemory(t *testing.T) {
+	testtier.Slow(t)
 	bin, args := proctest.Build(t), []string{"--dir", t.TempDir(), "--set", "maxmemory=12mb"}
 	c, p := serve(t, bin, args...)
 	c.Try("EVAL", fillTagged, "0", "1", "2000")
@@ -122,6 +124,7 @@ func TestFullServerGetsItsIndexBack(t *testing.T) {
 }
 
 func TestIndexBuildsStopOnFollowers(t *testing.T) {
+	testtier.Slow(t)
 	// The data with one index takes about 9 MB, and with two about 13 MB. A follower's limit is 1/16 above maxmemory.
 	cluster := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "maxmemory=11mb")
 	c := conn{cluster.DialLeader(t)}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const createIndex = "FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC t TAG w TEXT"
@@ -27,6 +28,7 @@ func (c conn) populate(n int) {
 }
 
 func TestSearch(t *testing.T) {
+	testtier.SlowSubtests(t, "failover")
 	bin := proctest.Build(t)
 	for name, test := range map[string]func(conn, *proctest.Process){
 		"guide": testSearchGuide, "permissions": testSearchPermissions, "concurrency": testSearchConcurrency,

@@ -16,8 +16,11 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 const (
 	tolerance = 0.07 // ordered maps and indexes estimate their size

@@ -15,8 +15,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/generate"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
 )
+
+const _ = testtier.SlowPackage
 
 // contract is one call, made by named parameters, and what must come of it. The names are those of the headers.
 type contract struct {

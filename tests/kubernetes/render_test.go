@@ -17,7 +17,11 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var chart = flag.String("chart", "../../packaging/chart", "the chart to test: a directory or a package")
 

@@ -11,11 +11,13 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // The real redis-cli debugs an EVAL script, in both modes, and with a function named in its shebang. What it prints against a real
 // Redis is in testdata/cli; the function, an extension, is what evald prints.
 func TestRedisCLI(t *testing.T) {
+	testtier.Slow(t)
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil {
 		t.Skip("needs redis-cli on PATH: ", err)

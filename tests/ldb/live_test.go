@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -183,6 +184,7 @@ func TestNobodyIsBusyAfterASession(t *testing.T) {
 }
 
 func TestASessionWaitsForItsUserOnlySoLong(t *testing.T) {
+	testtier.Slow(t)
 	addr := start(t)
 	other := proctest.DialClient(t, addr)
 	expect(t, other, "+OK", "CONFIG", "SET", "script-debug-timeout", "1")

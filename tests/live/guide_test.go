@@ -10,8 +10,11 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
+
+const _ = testtier.SlowPackage
 
 // TestLiveGuide runs the commands and the Lua files of docs/build/live.md.
 func TestLiveGuide(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // driver wraps a program. measure warms it up, repeats it, and returns its checksum and the milliseconds per run.
@@ -143,6 +144,7 @@ func luaJIT(t *testing.T) runner {
 }
 
 func TestCompiledMatchesInterpreted(t *testing.T) {
+	testtier.Slow(t)
 	bin := proctest.Build(t)
 	compiled, interpreted := evald(t, bin), interpreter(t, bin)
 	for _, p := range programs(t) {

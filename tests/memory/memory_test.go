@@ -13,8 +13,11 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 const (
 	limit = 64 << 20 // script-max-memory

@@ -17,7 +17,10 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 // server is a connection to evald or Redis, with ways to read all its data.
 type server struct{ *proctest.Conn }

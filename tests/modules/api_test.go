@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 //go:embed testdata/lab.lua
@@ -131,6 +132,7 @@ func TestBuffersAndReplies(t *testing.T) {
 }
 
 func TestBadUseChangesNothing(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	c.Want("lab", "FUNCTION LOAD", lab)
 	c.Want("OK", "CONFIG SET script-max-memory 8mb max-unit-bytes 1mb")
@@ -270,6 +272,7 @@ func TestRulesApplyToCommandsThatHideBundledOnes(t *testing.T) {
 }
 
 func TestFilesWithALibrarysType(t *testing.T) {
+	testtier.Slow(t)
 	bin, dir, from, to := proctest.Build(t), t.TempDir(), serve(t), serve(t)
 	from.Want("lab", "FUNCTION LOAD", lab)
 	from.Want("nil", "LAB k 'v.n = 5'")

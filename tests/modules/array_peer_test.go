@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var recordArrays = flag.Bool("record-arrays", false, "rewrite testdata/array from Redis 8.8")
@@ -47,6 +48,7 @@ const arrayReads = `
 	ARGREP KEY + %index %grep %test %pattern %test %pattern %grep LIMIT %n`
 
 func TestArraysAgainstRedis(t *testing.T) {
+	testtier.Slow(t)
 	dir := t.TempDir()
 	addr := redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "no")
 	run := func(name string, test func(t *testing.T, theirs, ours conn)) {

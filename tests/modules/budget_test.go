@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const overBudget = "...ERR the command needs more memory than query-max-memory allows..."
@@ -18,6 +20,7 @@ func (c conn) wantDirectAndScripted(want string, args ...string) {
 func repeated(word string, n int) []string { return strings.Fields(strings.Repeat(word+" ", n)) }
 
 func TestSmallRequestsAreBounded(t *testing.T) {
+	testtier.Slow(t)
 	c, text := serve(t), strings.Repeat("cat ", 7500)
 	c.play(`CONFIG SET maxmemory 100mb => OK
 		FT.CREATE i PREFIX 1 h: SCHEMA t TEXT => OK
@@ -58,6 +61,7 @@ func TestSmallRequestsAreBounded(t *testing.T) {
 }
 
 func TestProportionalRepliesNeedNoBudget(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	c.Want("OK", "CONFIG SET query-max-memory 4kb")
 	keys := []string{"JSON.MGET"}

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/evaldtest/disk"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server"
 )
@@ -58,6 +59,7 @@ func (c conn) besidePings(args ...string) (text string, longest time.Duration) {
 }
 
 func TestLargeValues(t *testing.T) {
+	testtier.Slow(t)
 	const vector = "'VALUES', 8, math.sin(i), math.cos(i), math.sin(3*i), math.cos(5*i), math.sin(7*i), math.cos(i/9), i%7, i%11"
 	for _, v := range []struct{ name, create, add, read string }{
 		{"vectorset", "", "call('VADD', 'k', " + vector + ", i, 'EF', 20, 'SETATTR', '{}')", "VRANGE KEY [299 + 50"},
@@ -115,6 +117,7 @@ const wordy = `#!lua name=wordy
 
 // A list of these fields would exceed the memory of a callback.
 func TestCallbacksStreamAndArePreempted(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	c.Want("wordy", "FUNCTION LOAD", wordy)
 	c.Want("6000000", "WORDY k 6000000")
@@ -151,6 +154,7 @@ func TestOnlyLoadOmitsFields(t *testing.T) {
 }
 
 func TestFailedSaveIsReported(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	c.Want("wordy", "FUNCTION LOAD", wordy)
 	c.play(`WORDY k -1 => -1
@@ -182,6 +186,7 @@ func TestDumpsDoNotShareTheirBuffer(t *testing.T) {
 }
 
 func TestGenericCommandsStaySmall(t *testing.T) {
+	testtier.Slow(t)
 	for name, start := range map[string]func(*testing.T) conn{"evald": func(t *testing.T) conn { return serve(t) },
 		"Redis": func(t *testing.T) conn { return dial(t, redistest.Redis88.Start(t)) }} {
 		t.Run(name, func(t *testing.T) {
@@ -233,6 +238,7 @@ func TestModulesHaveTheirOwnRandomState(t *testing.T) {
 
 // The attributes are as the encoders of Python, JavaScript, Go and PHP write them.
 func TestFiltersOnRealJSON(t *testing.T) {
+	testtier.Slow(t)
 	theirs, ours := dial(t, redistest.Redis88.Start(t)), serve(t)
 	values := strings.Split(`{}~{ }~[]~[ ]~{"b": 1}~[1, 2]~["x", "é"]~[true, null]~[[1], [2]]~[{"b": 1}]~[1, {}]~"x"~""~"é"~"a\/b"~"a/b"~`+
 		`"a\"b"~"a\\b"~"a\nb"~"{}"~1~0~-0.0~1.0~1e-07~1e+21~1E3~12345678901234567890~true~false~null`, "~")

@@ -3,6 +3,8 @@ package modules
 import (
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const hog = `#!lua name=hog
@@ -16,6 +18,7 @@ module.command{syntax = 'HOG key buffers:integer size:integer', callback = funct
 module.command{syntax = 'HOG.EACH n:integer', callback = function(n) for i = 1, n do redis.call('HOG', i, 1, 8000) end end}`
 
 func TestSumOfAllocationsFitsMaxMemory(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	cuckoo := func(layers string) string { // of 8,000 bytes each
 		return c.Try(`EVAL "return struct.pack('<I8I8I8I8HHH', 1, 32, 0, ARGV[1] + 0, 250, 20, 1)" 0`, layers)

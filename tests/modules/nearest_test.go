@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // onGrid begins a piece of mapLab with a set s of points on a grid.
@@ -45,6 +46,7 @@ func TestVectorMethods(t *testing.T) {
 }
 
 func TestVectorGraphFollowsValue(t *testing.T) {
+	testtier.Slow(t)
 	s, c := serveOnDisk(t)
 	const find = "s:nearest(at(510.25), 2, {effort = 30})"
 	c.Want("maplab", "FUNCTION LOAD", mapLab(map[string]string{

@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var roaringModule = flag.String("roaring", "", "the `path` of libredis-roaring.so")
@@ -222,6 +223,7 @@ func (m *bitmapModel) dumped(c conn, key string) *roaring64.Bitmap {
 }
 
 func TestRoaringAgainstTheLibrary(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	for seed := range testseed.Range(uint64(*seeds)) {
 		m := newBitmapModel(seed)
@@ -245,6 +247,7 @@ func TestRoaringAgainstTheLibrary(t *testing.T) {
 
 // A corrupt payload is refused, or gives a consistent bitmap.
 func TestRoaringCorruptPayloads(t *testing.T) {
+	testtier.Slow(t)
 	c, rng := serve(t), rand.New(rand.NewPCG(1, 2))
 	for _, prefix := range []string{"R.", "R64."} {
 		c.play("FLUSHALL => OK\n" + prefix + "SETINTARRAY k 1 5 9 70000 4000000000 => OK\n" + prefix + "SETRANGE k 196600 196700 => OK")
@@ -314,7 +317,10 @@ func replicateBitmaps(t *testing.T, primary, replica conn) {
 	}
 }
 
-func TestRoaringReachesAReplica(t *testing.T) { replicateBitmaps(t, serve(t), serve(t)) }
+func TestRoaringReachesAReplica(t *testing.T) {
+	testtier.Slow(t)
+	replicateBitmaps(t, serve(t), serve(t))
+}
 
 func TestRoaringMigration(t *testing.T) {
 	theirs, ours, bin := redisRoaring(t), serve(t), proctest.Build(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/tests/diff"
 )
 
@@ -242,6 +243,7 @@ func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint6
 }
 
 func TestDumpAndRestoreAfterRandomCommands(t *testing.T) {
+	testtier.Slow(t)
 	t.Run("core", func(t *testing.T) {
 		randomly(t, 500, strings.Fields("string list set zset hash stream"), func(seed uint64) func() (args, keys []string) {
 			commands := diff.NewCommands(seed)
@@ -341,6 +343,7 @@ func TestCountersAtTheirLimit(t *testing.T) {
 }
 
 func TestFilesThatCannotBeLoadedAreNotWritten(t *testing.T) {
+	testtier.Slow(t)
 	bin, dir := proctest.Build(t), t.TempDir()
 	c := dial(t, redistest.StartServer(t, bin, "--dir", dir))
 	c.Want("picky", "FUNCTION LOAD", strings.NewReplacer("name=lab", "name=picky",

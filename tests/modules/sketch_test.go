@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -45,6 +46,7 @@ func TestRecordedReplies(t *testing.T) {
 }
 
 func TestErrorRates(t *testing.T) {
+	testtier.Slow(t)
 	const n, trials = 4000, 30_000
 	c := serve(t)
 	for create, rate := range map[string]float64{"BF.RESERVE k 0.01 4000": 0.01, "BF.RESERVE k 0.001 4000": 0.001,

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 type sample struct {
@@ -125,6 +126,7 @@ func (c conn) wantSamples(want []sample, line string) {
 
 // The model is a map of samples. A rule's destination must always be the aggregation of its source.
 func TestSeriesAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	s, c := serveOnDisk(t)
 	plain := aggregators[:len(aggregators)-1] // twa is compared with recorded replies
 	for seed := range testseed.Range(uint64(3 * *seeds)) {

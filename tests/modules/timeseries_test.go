@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
@@ -154,6 +155,7 @@ func TestSeriesRecordedPayloads(t *testing.T) {
 }
 
 func TestSeriesForgedPayloads(t *testing.T) {
+	testtier.Slow(t)
 	c, w := serve(t), rdb.Writer{}
 	c.createSeries()
 	c.addSamples(0, 15)
@@ -281,6 +283,7 @@ func TestAddToManySeries(t *testing.T) {
 }
 
 func TestSeriesStayBounded(t *testing.T) {
+	testtier.Slow(t)
 	c := serve(t)
 	c.play(`TS.ADD gap 0 1 => 0
 		TS.ADD gap 9000000000000000000 1 => 9000000000000000000
@@ -357,6 +360,7 @@ func replicateSeries(t *testing.T, primary, replica conn) {
 }
 
 func TestSeriesReplication(t *testing.T) {
+	testtier.Slow(t)
 	_, primary := serveOnDisk(t)
 	replicateSeries(t, primary, serve(t))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -149,6 +150,7 @@ func (g vectorCommands) compare(a, b conn, n int, writes bool) {
 }
 
 func TestVectorSetsAgainstRedis(t *testing.T) {
+	testtier.Slow(t)
 	bin, dir, back := proctest.Build(t), t.TempDir(), t.TempDir()
 	theirs, ours := dial(t, redistest.Redis88.Start(t, "--dir", dir, "--repl-diskless-sync-delay", "0")), serve(t)
 	filterBesideOddAttributes(theirs)

@@ -13,7 +13,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	minutes = flag.Float64("minutes", 0.17, "how long the monkeys play")

@@ -10,7 +10,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 // A group has three nodes, each with a disk of its own.
 type group struct {

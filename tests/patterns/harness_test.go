@@ -21,9 +21,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
 )
+
+const _ = testtier.SlowPackage
 
 // server is one running server.
 type server struct {

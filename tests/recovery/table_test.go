@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -68,11 +69,15 @@ func TestEveryRowHasADrill(t *testing.T) {
 }
 
 // TestDrills recovers with `evald cluster recover`, and TestDrillsWithRestore with `evald restore`.
-func TestDrills(t *testing.T) { runDrills(t, false) }
+func TestDrills(t *testing.T) {
+	testtier.Slow(t)
+	runDrills(t, false)
+}
 
 // The drills that are left out do not use `evald cluster recover`, or differ only in the plan, which both commands share and
 // TestSimulateLoss checks.
 func TestDrillsWithRestore(t *testing.T) {
+	testtier.Slow(t)
 	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "target-lagged")
 }
 

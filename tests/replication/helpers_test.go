@@ -19,9 +19,12 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/tool/migrate"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	long = flag.Bool("long", false, "run every test against every peer, with more rounds")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
@@ -364,6 +365,7 @@ func firstSeed() uint64 {
 }
 
 func TestFailedScriptsLeaveNoTrace(t *testing.T) {
+	testtier.Slow(t)
 	seed := firstSeed()
 	t.Logf("%d rounds, seed %d", *rounds, seed)
 	w := newWorld(t)

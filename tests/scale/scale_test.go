@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 // conn has the measurements of this package.
 type conn struct{ *proctest.Conn }

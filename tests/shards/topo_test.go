@@ -19,7 +19,10 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
+
+const _ = testtier.SlowPackage
 
 var (
 	topologyAll = flag.Bool("topology-all", false, "also run the slow cases of TestTopology")

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
@@ -139,6 +140,7 @@ func TestEveryDataCommandHasACase(t *testing.T) {
 
 // A case whose command finds nothing, or changes nothing, would measure the wrong thing.
 func TestCasesDoWork(t *testing.T) {
+	testtier.Slow(t)
 	rows, _ := parseCases(t, casesText)
 	s := connect(measure.Config{}.Start(t, "evald"))
 	changes := func() float64 { return s.Section("persistence").Float("rdb_changes_since_last_save") }
@@ -170,6 +172,7 @@ func TestCasesDoWork(t *testing.T) {
 
 // An error that prepare does not recognize would end the sweep without a report.
 func TestPeersRunOrLackEachCase(t *testing.T) {
+	testtier.Slow(t)
 	rows, _ := parseCases(t, casesText)
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -130,6 +131,7 @@ func (l *lab) play(script string) {
 
 // TestScenarios plays each paragraph of the files in testdata on a new server.
 func TestScenarios(t *testing.T) {
+	testtier.SlowSubtests(t, "looping_callbacks_prevent_neither_a_start_nor_a_pause")
 	files, _ := filepath.Glob("testdata/*.txt")
 	for _, file := range files {
 		text, err := os.ReadFile(file)

@@ -11,11 +11,13 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.
 func TestPausesFailNoCallback(t *testing.T) {
+	testtier.Slow(t)
 	p := proctest.StartNode(t, proctest.Build(t), "--appendfsync", "no",
 		"--set", "trigger-max-runtime=50", "--set", "busy-reply-threshold=50")
 	l := &lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, p.Addr)}}
@@ -86,6 +88,7 @@ func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
 
 // TestStoreFullOfDeadLettersRecovers gives a server more dead letters than maxmemory, as a release without their limit may.
 func TestStoreFullOfDeadLettersRecovers(t *testing.T) {
+	testtier.Slow(t)
 	bin, dir := proctest.Build(t), t.TempDir()
 	run := func(script string, args ...string) {
 		p := proctest.StartNode(t, bin, append([]string{"--dir", dir}, args...)...)

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var seeds = flag.Uint64("seeds", 2, "how many random workloads each test runs")
@@ -130,6 +131,7 @@ func TestExactlyOnce(t *testing.T) {
 }
 
 func TestAuditFindsPlantedFaults(t *testing.T) {
+	testtier.Slow(t)
 	caught := func(l *lab, books *ledger.Ledger, want string) {
 		if err := books.Audit(l.conn("").Do); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

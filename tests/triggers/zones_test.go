@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/zonetest"
 )
 
@@ -18,6 +19,7 @@ func (l *lab) loadZones(version string, tokyo time.Duration, want string) {
 }
 
 func TestLoadedZones(t *testing.T) {
+	testtier.Slow(t)
 	l := newLab(t, true)
 	builtin := calendar.Builtin().Version()
 	l.play(`EVAL "return redis.date.format(1798286400000, '%z', 'America/Vancouver')" 0 => -0700

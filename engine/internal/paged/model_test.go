@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func newRand() *rand.Rand { return rand.New(rand.NewPCG(testseed.First(), 1)) }
@@ -57,6 +58,7 @@ func same(t *testing.T, h *Hash, s *Set, m map[string]value) {
 }
 
 func TestAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	r := newRand()
 	for _, c := range []struct{ span, maxLen int }{{4, 30}, {4, 5000}, {600, 40}, {600, 9000}, {8000, 200}, {4000, 3000}} {
 		var h Hash

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/zonetest"
 )
 
@@ -23,6 +24,7 @@ func TestBadFootersAreRefused(t *testing.T) {
 }
 
 func TestOptionsOfZic(t *testing.T) {
+	testtier.Slow(t)
 	const zic = "/usr/sbin/zic"
 	const source = "# version 2031c\nR E 1981 ma - Mar lastSu 1u 1 S\nR E 1981 ma - O lastSu 1u 0 -\n" +
 		"Z Town 0:53:28 - LMT 1893\n1 E CE%sT\nZ Port -0:16:8 - LMT 1912\n3 - MSK\n"

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var samples = flag.Int("samples", 200, "random arguments for each function and range")
@@ -81,6 +83,7 @@ func checkAccuracy(t *testing.T, name string, got float64, want *big.Float, args
 }
 
 func TestAccuracy(t *testing.T) {
+	testtier.Slow(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	type source = func() float64
 	between := func(from, to float64) source { return func() float64 { return from + (to-from)*random.Float64() } }

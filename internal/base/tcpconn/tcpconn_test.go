@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
+
+const _ = testtier.SlowPackage
 
 // tests/replication has the tests with lost packets.
 

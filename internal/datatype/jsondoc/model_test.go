@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/inprocess"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var seeds = flag.Int("seeds", 3, "how many sequences TestAgainstModel runs")
@@ -171,6 +172,7 @@ func (w *world) checkStructure() {
 }
 
 func TestAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range testseed.Range(*seeds) {
 		w, g := newWorld(t), generator{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
 		root := &node{text: "[]", children: []*node{{text: "[]"}, {text: "{}"}}}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const testBudget = 1 << 20
@@ -83,6 +84,7 @@ func TestBudgetRefusesAmplification(t *testing.T) {
 
 // A part of a text must not keep the whole in memory.
 func TestPartsOfLongTexts(t *testing.T) {
+	testtier.Slow(t)
 	w := budgetWorld(t)
 	for _, part := range []string{"substr(@v,0,1)", `split(@v,"",",")`, `format("%%s",@v)`} {
 		before, most, yields := testheap.Live(), int64(0), 0
@@ -101,6 +103,7 @@ func TestPartsOfLongTexts(t *testing.T) {
 
 // Results that are proportional to the documents need no budget of their own.
 func TestBudgetAllowsProportionalResults(t *testing.T) {
+	testtier.Slow(t)
 	w := newWorld(t)
 	w.env.QueryMemory = 16 << 10
 	w.play(`FT.CREATE h PREFIX 1 h: SCHEMA t TEXT n NUMERIC

@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/engine/geohash"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var seeds = flag.Int("seeds", 3, "runs of TestAgainstFullScan")
@@ -328,6 +329,7 @@ func (m *model) run(t *testing.T, turns int) {
 }
 
 func TestAgainstFullScan(t *testing.T) {
+	testtier.Slow(t)
 	// Writes inside queries make ever new stacks. The heap profiler keeps them all, and visits each at every garbage collection.
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 0

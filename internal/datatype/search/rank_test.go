@@ -9,10 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A page is the beginning of the full result, although most matches are skipped.
 func TestPagesAreTheFirstOfAll(t *testing.T) {
+	testtier.Slow(t)
 	const n = 20000
 	w, r := newWorld(t), rand.New(rand.NewPCG(3, 3))
 	zipf := rand.NewZipf(r, 1.1, 2, 300)

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/feature/archive/bucket"
 	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/persistence"
 )
@@ -176,6 +177,7 @@ func (r *rig) wantAll() {
 }
 
 func TestSlowBucketKeepsUp(t *testing.T) {
+	testtier.Slow(t)
 	onFakeClock(t, func(*rig) {}, func(r *rig) {
 		var mu sync.Mutex
 		random := mathrand.New(mathrand.NewPCG(1, 1))

@@ -23,6 +23,7 @@ import (
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence"
 )
 
@@ -234,6 +235,7 @@ func (n *node) audit(c *Contents, r *rand.Rand) {
 }
 
 func TestSimulate(t *testing.T) {
+	testtier.Slow(t)
 	for seed := range testseed.Range(uint64(*seeds)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, r := newNode(t), rand.New(rand.NewPCG(seed, 1))

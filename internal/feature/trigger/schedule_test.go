@@ -11,10 +11,12 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // The model watches the clocks minute by minute. It runs a daily job when they pass a time that they have never shown.
 func TestScheduleAgainstModel(t *testing.T) {
+	testtier.Slow(t)
 	random := rand.New(rand.NewPCG(3, 4))
 	some := func(from ...int) (list []int, field string) {
 		for range 1 + random.IntN(3) {

@@ -244,6 +244,7 @@ func rooms() []room {
 		{"internal/testutil/netlab", []string{"golang.org/x/net/dns/dnsmessage", "golang.org/x/sys/unix"}},
 		{"internal/testutil/measure", []string{"internal/testutil/proctest", "internal/testutil/redistest", "internal/wire/reply",
 			"golang.org/x/sys/unix"}},
+		{"internal/testutil/testtier", nil},
 		{"internal/testutil/testwait", nil},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest", "internal/testutil/testwait"}},
 		{"internal/testutil/exampletest", []string{"client/...", "internal/testutil/redistest", "github.com/redis/go-redis/v9/..."}},

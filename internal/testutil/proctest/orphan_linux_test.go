@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -16,6 +17,7 @@ var victim = flag.String("victim", "", "the executable of a server that the test
 
 // TestNoServerOutlivesItsTest kills a test that has started a server.
 func TestNoServerOutlivesItsTest(t *testing.T) {
+	testtier.Slow(t)
 	if *victim != "" {
 		fmt.Println("at", Start(t, *victim))
 		select {}

@@ -6,6 +6,8 @@
 //	testreport stress [options] [packages]
 //	testreport make TARGET                               for a target that runs go test and takes JSON, PKG and RUN
 //
+// The markers of internal/testutil/testtier say which tests are slow.
+//
 // It prints a line per package, then the output of what failed, and one line of counts. The log of each failed package is kept
 // in .failures. With CI=true, a test that was skipped for a missing dependency fails the run.
 package main
@@ -47,11 +49,14 @@ func run(w io.Writer, args []string) error {
 }
 
 func listSlowPackages(w io.Writer) error {
-	runs, err := planTier(true)
-	for _, args := range slices.CompactFunc(runs, func(a, b []string) bool { return packageOf(a) == packageOf(b) }) {
+	all, err := findTests(".")
+	if err != nil {
+		return err
+	}
+	for _, args := range slices.CompactFunc(planSlow(all), func(a, b []string) bool { return packageOf(a) == packageOf(b) }) {
 		fmt.Fprintln(w, strings.TrimPrefix(packageOf(args), "./"))
 	}
-	return err
+	return nil
 }
 
 // runTarget summarizes the tests of a make target. They may skip, because the target chooses their flags, such as -short.
@@ -66,9 +71,13 @@ func runTarget(w io.Writer, target string) error {
 }
 
 func runTier(w io.Writer, slow bool, args []string) error {
-	selections, err := planTier(slow)
+	all, err := findTests(".")
 	if err != nil {
 		return err
+	}
+	selections := planQuick(all)
+	if slow {
+		selections = planSlow(all)
 	}
 	if i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "./") }); slow && i >= 0 {
 		if selections, err = onlyPackages(selections, args[i:]); err != nil {
@@ -84,16 +93,20 @@ func runTier(w io.Writer, slow bool, args []string) error {
 		return err
 	}
 	r := newReport(w)
-	for _, selection := range selections {
-		if err := goTest(r, slices.Concat(args, selection)); err != nil {
-			return err
-		}
+	if err := goTest(r, args, selections); err != nil {
+		return err
 	}
 	return r.finish(w, os.Getenv("CI") == "true")
 }
 
-func goTest(r *report, args []string) error {
-	return collect(r, exec.Command("go", append([]string{"test", "-json"}, args...)...))
+// goTest runs go test once for each selection of tests.
+func goTest(r *report, flags []string, selections [][]string) error {
+	for _, selection := range selections {
+		if err := collect(r, exec.Command("go", slices.Concat([]string{"test", "-json"}, flags, selection)...)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // collect adds a command's test events to the report. It returns an error only for a failure that the report does not have.

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -46,6 +47,7 @@ func init() { if os.Args[1] == "serve" { if resumed() { os.Exit(0) }; os.Exit(1)
 	`func TestServer(t *testing.T) { if exec.Command(os.Args[0], "serve").Run() != nil { t.Fail() } }; func TestNothing(*testing.T) {}`
 
 func TestStressPauses(t *testing.T) {
+	testtier.Slow(t)
 	t.Chdir(t.TempDir())
 	if err := os.CopyFS(".", fstest.MapFS{"go.mod": {Data: []byte("module p\n")}, "p_test.go": {Data: []byte(awaitsResume)}}); err != nil {
 		t.Fatal(err)

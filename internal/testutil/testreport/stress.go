@@ -10,7 +10,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -63,21 +65,28 @@ func parseStress(args []string) (o stressOptions, err error) {
 	return o, nil
 }
 
-// selection returns the arguments of go test that choose the tests.
-func (o stressOptions) selection() ([]string, error) {
-	args, packages := []string{"-run=" + o.run}, []string{"./..."}
-	if o.tier == "quick" {
-		runs, err := planTier(false)
-		if err != nil {
-			return nil, err
-		}
-		skipFlag, quickPackages := runs[0][:2], runs[0][2:]
-		args, packages = append(args, skipFlag...), quickPackages
+// selections returns the arguments that choose the tests, for each run of go test in a round.
+func (o stressOptions) selections() ([][]string, error) {
+	patterns := o.packages
+	if len(patterns) == 0 {
+		patterns = []string{"./..."}
 	}
-	if len(o.packages) > 0 {
-		packages = o.packages
+	if o.tier == "all" {
+		return [][]string{patterns}, nil
 	}
-	return append(args, packages...), nil
+	all, err := findTests(".")
+	if err != nil {
+		return nil, err
+	}
+	list := exec.Command("go", append([]string{"list", "-find"}, patterns...)...)
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list: %w", err)
+	}
+	named := strings.Fields(string(out))
+	all = slices.DeleteFunc(all, func(p *testPackage) bool { return !slices.Contains(named, path.Join(modulePrefix, p.dir)) })
+	return planQuick(all), nil
 }
 
 // repeat returns the command that runs a package's tests in the order of the current round.
@@ -98,7 +107,7 @@ func stress(w io.Writer, args []string) error {
 	if err != nil {
 		return err
 	}
-	selection, err := o.selection()
+	selections, err := o.selections()
 	if err != nil {
 		return err
 	}
@@ -108,8 +117,8 @@ func stress(w io.Writer, args []string) error {
 		fmt.Fprintf(w, "round %d of %d, seed %d: ", round+1, o.rounds, o.seed)
 		began, known := time.Now(), len(r.failures)
 		r.repeat = o.repeat
-		flags := []string{"-vet=off", "-timeout=2h", fmt.Sprint("-count=", o.count), fmt.Sprint("-shuffle=", o.seed)}
-		pauses, err := o.withPauses(func() error { return goTest(r, slices.Concat(flags, selection)) })
+		flags := []string{"-vet=off", "-timeout=2h", "-run=" + o.run, fmt.Sprint("-count=", o.count), fmt.Sprint("-shuffle=", o.seed)}
+		pauses, err := o.withPauses(func() error { return goTest(r, flags, selections) })
 		if err != nil {
 			return err
 		}

@@ -7,24 +7,32 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func TestStressKeepsLogAndSeed(t *testing.T) {
+	testtier.Slow(t)
+	markers, err := os.ReadFile("../testtier/testtier.go")
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Chdir(t.TempDir())
 	if err := os.CopyFS(".", fstest.MapFS{
-		"go.mod": {Data: []byte("module github.com/evald/evald\n")},
-		slowList: {Data: []byte("TestSlow\nTestParts/slow\n")},
-		"p/p_test.go": {Data: []byte(`package p; import ("flag"; "testing")` +
-			"\n" + `func TestSlow(t *testing.T) { t.Error("slow") }` +
-			"\n" + `func TestParts(t *testing.T) { t.Run("slow", TestSlow) }` +
+		"go.mod":                                 {Data: []byte("module github.com/evald/evald\n")},
+		"internal/testutil/testtier/testtier.go": {Data: markers},
+		"q/q_test.go":                            {Data: []byte(`package q; import "testing"` + "\n" + `func TestSlow(t *testing.T) {}`)},
+		"p/p_test.go": {Data: []byte(`package p; import ("flag"; "testing"; ` + markerImport + ")" +
+			"\n" + `func TestSlow(t *testing.T) { testtier.Slow(t); t.Error("slow") }` +
+			"\n" + `func TestParts(t *testing.T) { testtier.SlowSubtests(t, "slow"); t.Run("slow", TestSlow) }` +
 			"\n" + `func TestRare(t *testing.T) { if flag.Lookup("test.shuffle").Value.String() == "8" { t.Error("bad luck") } }`)},
 	}); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err := run(&out, strings.Fields("stress -rounds 3 -count 2 -seed 7 -load 1"))
+	err = run(&out, strings.Fields("stress -rounds 3 -count 2 -seed 7 -load 1"))
 	logs, _ := filepath.Glob(failureDir + "/*")
-	const want = "10 passed, 2 failed, 0 skipped\n"
+	const want = "16 passed, 2 failed, 0 skipped\n"
 	if !errors.Is(err, errTestsFailed) || len(logs) != 1 || !strings.HasSuffix(out.String(), want) {
 		t.Fatalf("error %v, logs %v, output\n%s\nwant one log and %s", err, logs, &out, want)
 	}

@@ -52,7 +52,7 @@ func For(tb testing.TB, what string, done func() bool) {
 func Workload(d time.Duration) time.Duration { return d }
 
 // Promised marks the real time within which a timer of the product must have acted, where no virtual clock can drive that timer. It
-// is at least ten times the timer's duration. A very long stall can still exceed it, so such a test belongs in the slow tier.
+// is at least ten times the timer's duration. A very long stall can still exceed it, so such a test needs testtier.Slow.
 func Promised(d time.Duration) time.Duration { return d }
 
 // Virtual marks a duration in a helper function that only runs inside synctest.Test. It panics on the real clock.

@@ -11,12 +11,14 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/tests/diff"
 )
 
 // A server does not differ from itself, so every difference here is a false alarm.
 func TestRedisAgainstRedis(t *testing.T) {
+	testtier.Slow(t)
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {
 			addrs, called := [2]string{peer.Start(t), peer.Start(t)}, map[string]bool{}

@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -390,6 +391,7 @@ func upTo(count int) func(int) bool { return func(done int) bool { return done <
 func TestFewSeeds(t *testing.T) { simulate(t, focus{}, upTo(20)) }
 
 func TestSimulateWithFocus(t *testing.T) {
+	testtier.Slow(t)
 	for name, only := range map[string]focus{
 		"outage":   {"transfer pipeline", "loss of the majority"},
 		"discard":  {"silent ids", "isolation, planned failover"},
@@ -407,6 +409,7 @@ func TestSimulateWithFocus(t *testing.T) {
 }
 
 func TestSimulate(t *testing.T) {
+	testtier.Slow(t)
 	began := time.Now()
 	reached := simulate(t, focus{}, func(done int) bool { return done < *seeds || time.Since(began).Minutes() < float64(*minutes) })
 	for _, state := range slices.Sorted(maps.Keys(reached)) {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func distance(metric Metric, a, b []float64) float64 {
@@ -141,6 +143,7 @@ func (c *clusters) recall(t *testing.T, mayGiveUp bool) float64 {
 }
 
 func TestRecallSurvivesReplacement(t *testing.T) {
+	testtier.Slow(t)
 	for _, metric := range []Metric{L2, InnerProduct, Cosine} {
 		c := newClusters(metric, nil)
 		c.add(1500)

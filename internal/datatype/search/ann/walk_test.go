@@ -4,10 +4,13 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // With many separate clusters, a greedy descent ends in a wrong one, and the search finds nothing of the right one.
 func TestSearchReachesTheRightCluster(t *testing.T) {
+	testtier.Slow(t)
 	const size, queries = 6000, 4000
 	c := newClusters(L2, nil)
 	c.centers = nil

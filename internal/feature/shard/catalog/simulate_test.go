@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var seeds = flag.Int("seeds", 200, "how many simulations to run")
@@ -213,6 +214,7 @@ func simulate(bug string) error {
 }
 
 func TestSimulate(t *testing.T) {
+	testtier.Slow(t)
 	if err := simulate(""); err != nil {
 		t.Fatal(err)
 	}
@@ -250,6 +252,7 @@ func TestRevertsAreReported(t *testing.T) {
 }
 
 func TestSimulateTraffic(t *testing.T) {
+	testtier.Slow(t)
 	const size = 10_000
 	t.Log("a catalog of 50 libraries of 10 kB, each with one version; a deploy replaces one")
 	for _, shards := range []int{3, 10, 30, 100} {

@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/recovery"
 	"github.com/evald/evald/internal/feature/shard/topo"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // A survivor is a copy with its data.
@@ -327,6 +328,7 @@ func simulateLoss(seed int, bug string, seen map[string]int) error {
 }
 
 func TestSimulateLoss(t *testing.T) {
+	testtier.Slow(t)
 	list := []int{
 		1983,             // only a dropped copy has the handover that shows another copy to be outdated
 		3423, 6773, 9881, // a backup has been started, and a directory has a newer fragment of its slots
@@ -356,6 +358,7 @@ func TestSimulateLoss(t *testing.T) {
 
 // Each bug hides something from the planner, or leaves out a part of its plan.
 func TestPlantedRecoveryBugs(t *testing.T) {
+	testtier.Slow(t)
 	for bug, want := range map[string]string{"released ignored": "had released", "prepared ignored": "had prepared",
 		"ages ignored": "had owned", "lineage ignored": "had owned",
 		"fragments ignored": "a fragment", "handover left open": "a move has not ended"} {

@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 var (
@@ -584,6 +585,7 @@ func (w *world) finish() {
 }
 
 func TestSimulate(t *testing.T) {
+	testtier.Slow(t)
 	seen := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		if err := simulate(seed, "", seen).err; err != nil {
@@ -607,6 +609,7 @@ func TestSimulationRepeats(t *testing.T) {
 
 // Each bug defeats one safeguard of the Machine, through its Host.
 func TestPlantedBugs(t *testing.T) {
+	testtier.Slow(t)
 	for bug, want := range map[string]string{
 		"message before sync": "owners:", "former leader answers": "owners:", "prepare not stored": "owners:",
 		"leftovers forgotten": "hidden keys", "clock ignored": "time fell", "catalog ignored": "catalog version fell",
