@@ -59,7 +59,7 @@ replication: ## [checks/peers] replication, faults and a BullMQ migration agains
 acl-diff: ## [checks/peers] 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000 -seed $(seed)
 crash: ## [checks/durability] kill -9 under load and restart, 1,000 rounds
-	$(GO) test -count=1 -v -timeout 120m ./tests/crash -args -rounds 1000 -first-seed $(seed)
+	$(GO) test -count=1 -v -timeout 120m ./tests/crash -args -rounds 1000 -seed $(seed)
 monkey: ## [checks/robustness] clients with random permissions send random commands for 30 minutes, with kill -9 and clock changes
 	$(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 30 -seed $(seed)
 monkey-race: ## [checks/robustness] the same for 10 minutes against a server with the race detector
@@ -68,40 +68,40 @@ monkey-race: ## [checks/robustness] the same for 10 minutes against a server wit
 mutations: ## [checks/robustness] plant bugs in the code behind the guarantees: a test must notice each one
 	$(GO) test -count=1 -v -timeout 0 ./tests/mutations -args -mutate
 models: ## [checks/robustness] random bulk changes, commands on followers, function owners and payloads: SEEDS=100
-	$(GO) test -pgo=off -count=1 -timeout 30m -run TestBulkChanges ./engine -args -bulk-seeds $(or $(SEEDS),100) -first-seed $(seed)
+	$(GO) test -pgo=off -count=1 -timeout 30m -run TestBulkChanges ./engine -args -seeds $(or $(SEEDS),100) -seed $(seed)
 	$(GO) test -pgo=off -count=1 -timeout 30m -run 'TestFollowCommands|TestOwnerModel' ./server \
-	  -args -follow-seeds $(or $(SEEDS),100) -owner-seeds $(or $(SEEDS),100) -first-seed $(seed)
+	  -args -seeds $(or $(SEEDS),100) -seed $(seed)
 	$(GO) test -pgo=off -count=1 -timeout 30m -run TestDumpAndRestoreAfterRandomCommands ./tests/modules \
-	  -args -seeds $(or $(SEEDS),100) -first-seed $(seed)
+	  -args -seeds $(or $(SEEDS),100) -seed $(seed)
 simulate: ## [checks/cluster] deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
-	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000 -first-seed $(seed)
+	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000 -seed $(seed)
 .PHONY: simulate-servers simulate-shards
 simulate-servers: ## [checks/cluster] simulation of three whole servers with their clients, proxies and stores: MINUTES=20
-	$(GO) test -count=1 -v -pgo=off -timeout 0 ./server/internal/simulation -args -minutes $(or $(MINUTES),20) -first-seed $(seed)
+	$(GO) test -count=1 -v -pgo=off -timeout 0 ./server/internal/simulation -args -minutes $(or $(MINUTES),20) -seed $(seed)
 simulate-shards: ## [checks/cluster] deterministic simulation of slot moves, recovery from loss and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
 	$(GO) test -count=1 -v -pgo=off -timeout 60m -run 'TestSimulate(Loss)?$$' ./internal/feature/shard/move -args -seeds 10000 -seed $(seed)
-	$(GO) test -count=1 -v -pgo=off -timeout 60m -run TestSimulate ./internal/feature/shard/catalog -args -seeds 10000 -first-seed $(seed)
-	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000 -first-seed $(seed)
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run TestSimulate ./internal/feature/shard/catalog -args -seeds 10000 -seed $(seed)
+	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -seeds 1000 -seed $(seed)
 .PHONY: topology-traffic shard-topology
 shard-topology: ## [checks/cluster] sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
 	$(GO) test -pgo=off -count=1 -run TestTopology ./tests/shards -args -topology-all
 topology-traffic: ## [checks/cluster] simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
 	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/feature/shard/mesh -args -shards 3,10,30,100
 crash-clone: ## [checks/durability] crash a store in memory and load what is left, 20,000 times
-	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000 -first-seed $(seed)
-reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times
-	$(GO) test -count=1 -timeout 120m -run WhatWasAccepted ./server -args -reloads 10000 -first-seed $(seed)
+	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -seeds 20000 -seed $(seed)
+reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10 times for each of 1,000 seeds
+	$(GO) test -count=1 -timeout 120m -run WhatWasAccepted ./server -args -seeds 1000 -seed $(seed)
 metamorphic: ## [checks/durability] the same units under other policies, sizes, restarts and compactions: 2,000 seeds, each in three ways
-	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000 -first-seed $(seed)
+	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000 -seed $(seed)
 faults: ## [checks/durability] EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
-	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' -skip EveryFault ./persistence -args -every-fault -crash-rounds 20000 \
-	  -first-seed $(seed)
+	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' -skip EveryFault ./persistence -args -every-fault -seeds 20000 \
+	  -seed $(seed)
 	set -e; for part in $$(seq 16); do \
 	  $(GO) test -count=1 -timeout 60m -run EveryFault ./persistence -args -every-fault -fault-parts 16 -fault-part $$part; done
 .PHONY: disk
 disk: ## [checks/durability] random histories that fill small disks, on one server and in a cluster: SEEDS=100; needs root to mount them
 	$(GO) test -pgo=off -count=1 -v -timeout 240m -parallel 5 ./tests/disk -args -every-case -steps 300 -member-bytes 500000 \
-	  -seed $(seed) -servers $(or $(SEEDS),100) -groups $(or $(SEEDS),100)
+	  -seed $(seed) -seeds $(or $(SEEDS),100)
 lua-conformance: ## [checks/scripting] recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
 lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1
@@ -121,7 +121,7 @@ lua-poisoned: ## [checks/scripting] the tests that run Lua, with a run's memory 
 	  ./tests/triggers ./tests/documents ./tests/rollback ./tests/beside
 .PHONY: library-graphs
 library-graphs: ## [checks/scripting] random libraries that share Lua state, with the reuse of memory on, off and poisoned: SEEDS=5000
-	$(GO) test -count=1 -timeout 60m -run TestLibraryGraphs ./scripting -args -graphs $(or $(SEEDS),5000) -first-seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run TestLibraryGraphs ./scripting -args -seeds $(or $(SEEDS),5000) -seed $(seed)
 lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable
@@ -140,26 +140,26 @@ large-values: ## [checks/durability] the default limits accept what Redis accept
 json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
 	$(GO) test -count=1 -v -run Conformance ./internal/datatype/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
 json-model: ## [checks/features] random changes of JSON documents against a naive model: 1,000 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/datatype/jsondoc -args -seeds 1000 -first-seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/datatype/jsondoc -args -seeds 1000 -seed $(seed)
 .PHONY: goredis-suite redisbloom
 goredis-suite: build ## [checks/peers] a file of go-redis's own tests: FILE=probabilistic_test.go PASSES=62; SUITE=a compiled suite
 	tests/clients/goredis-suite.sh ./evald $(or $(FILE),probabilistic_test.go) $(or $(PASSES),62)
 redisbloom: ## [checks/peers] replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run RedisBloom ./tests/modules -args -module $(abspath $(or $(MODULE),$(error set MODULE))) \
-	  -first-seed $(seed)
+	  -seed $(seed)
 .PHONY: roaring large-modules
 roaring: ## [checks/peers] replies, payloads and migration against redis-roaring 1.7.4: MODULE=path/to/libredis-roaring.so
-	$(GO) test -count=1 -v -run Roaring ./tests/modules -args -seeds 10 -first-seed $(seed) \
+	$(GO) test -count=1 -v -run Roaring ./tests/modules -args -seeds 10 -seed $(seed) \
 	  -roaring $(abspath $(or $(MODULE),$(error set MODULE)))
 large-modules: ## [checks/peers] DUMP and RESTORE of every bundled type with a million elements, beside another client
 	$(GO) test -count=1 -v -timeout 60m -run TestLargeValues ./tests/modules -args -elements 1000000
 .PHONY: arrays
 arrays: ## [checks/peers] random commands, payloads, files and replication of arrays against Redis 8.8: SEEDS=100
-	$(GO) test -count=1 -v -run ArraysAgainstRedis ./tests/modules -args -seeds $(or $(SEEDS),100) -first-seed $(seed)
+	$(GO) test -count=1 -v -run ArraysAgainstRedis ./tests/modules -args -seeds $(or $(SEEDS),100) -seed $(seed)
 .PHONY: redistimeseries
 redistimeseries: ## [checks/peers] replies, payloads, files and replication against RedisTimeSeries 1.12: MODULE=path/to/redistimeseries.so
 	$(GO) test -count=1 -v -run RedisTimeSeries ./tests/modules -args -timeseries $(abspath $(or $(MODULE),$(error set MODULE))) \
-	  -first-seed $(seed)
+	  -seed $(seed)
 .PHONY: valkey-json
 valkey-json: ## [checks/peers] payloads and replication against valkey-json in Valkey 9.1: MODULE=path/to/libjson.so
 	$(GO) test -pgo=off -count=1 -v -run ValkeyJSON ./tests/documents \
@@ -169,7 +169,7 @@ search-conformance: ## [checks/features] the replies of Redis Stack that valkey-
 	$(GO) test -count=1 -v -run Conformance ./internal/datatype/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
 .PHONY: search-model
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/datatype/search -args -seeds 600 -first-seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/datatype/search -args -seeds 600 -seed $(seed)
 script-memory: ## [checks/scripting] scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## [checks/features] the pattern library on evald and on redis-server
@@ -216,12 +216,12 @@ profile: ## [checks/generate] regenerate default.pgo for profile-guided optimiza
 io-threads: export EVALD_IO_THREADS := 4
 io-threads: ## [checks/robustness] the server's tests under the race detector, and short runs of crash, chaos and soak, with I/O threads: MINUTES=5
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACE_FLAGS) -count=1 ./server -args -io-threads 4
-	GOMAXPROCS=8 $(GO) test -count=1 -timeout 0 ./tests/crash -args -rounds 150 -first-seed $(seed)
+	GOMAXPROCS=8 $(GO) test -count=1 -timeout 0 ./tests/crash -args -rounds 150 -seed $(seed)
 	GOMAXPROCS=8 $(GO) test -count=1 -timeout 0 -run TestChaos ./tests/chaos -args -minutes $(or $(MINUTES),5) -seed $(seed)
 	$(MAKE) --no-print-directory soak MINUTES=$(or $(MINUTES),5) SEED=$(seed)
 soak: ## [checks/robustness] 2,000 connections for an hour at maxmemory, 200 of them hostile: MINUTES=10 is the short form
 	$(GO) test -count=1 -v -timeout 120m ./tests/soak -args -minutes $(or $(MINUTES),60) -connections 2000 -maxmemory 600 -strict \
-	  -first-seed $(seed)
+	  -seed $(seed)
 console: ## [checks/features] the console in Chromium with 10 million keys, and what an open page costs the server
 	$(GO) test -count=1 -v -timeout 30m ./tests/console -args -keys 10000000 -measure console
 console-pictures: ## [checks/generate] regenerate the screenshots in docs/console
@@ -260,18 +260,18 @@ compat-fixture: ## [checks/generate] record the data directory of a new format: 
 	$(GO) test -count=1 -run TestRecordFixture ./tests/compat -args -record $(or $(COMMIT),HEAD) -fixture $(or $(NAME),$(error set NAME))
 .PHONY: triggers
 triggers: ## [checks/scripting] random writes against the old values of triggers, and an audit that jobs commit exactly once: 500 seeds
-	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500 -first-seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500 -seed $(seed)
 .PHONY: archive
 archive: ## [checks/durability] restore to random instants under writes, kills, failovers and slot moves, against a ledger: ROUNDS=40
-	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/feature/archive -args -seeds 300 -first-seed $(seed)
-	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000 -first-seed $(seed)
+	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/feature/archive -args -seeds 300 -seed $(seed)
+	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000 -seed $(seed)
 	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(seed)
 .PHONY: live
 live: ## [checks/features] live queries against FCALL_RO under random writes, deploys, ACL changes, failovers and slot moves: SEEDS=20
 	$(GO) test -pgo=off -count=1 -timeout 60m -run 'TestLiveModel$$' ./server \
-	  -args -live-seeds $$((10 * $(or $(SEEDS),20))) -live-seed $(seed)
+	  -args -seeds $$((10 * $(or $(SEEDS),20))) -seed $(seed)
 	$(GO) test -pgo=off -count=1 -timeout 60m -run TestLiveModelOnShards ./server \
-	  -args -live-seeds $(or $(SEEDS),20) -live-seed $(seed)
+	  -args -seeds $(or $(SEEDS),20) -seed $(seed)
 .PHONY: rdb-samples
 rdb-samples: ## [checks/release] decode the RDB version 15 files of redis/librdb: make rdb-samples CHECKOUT=path
 	$(GO) test -count=1 -v -run TestSamples ./engine/rdb -args -samples $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))

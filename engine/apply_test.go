@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -54,7 +55,7 @@ func TestApplierFollows(t *testing.T) {
 	if testing.Short() {
 		seeds = 60
 	}
-	for seed := range seeds {
+	for seed := range testseed.Range(seeds) {
 		leader, follower, stored := enginetest.New(seed), enginetest.New(seed+1), &enginetest.Rows{}
 		w, rng := enginetest.NewWorkload(leader, seed), rand.New(rand.NewPCG(seed, 4))
 		w.Prepares = true

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func withUndo(ks *engine.Keyspace, f func()) {
@@ -32,7 +33,7 @@ func format(newest byte) *engine.Keyspace {
 // its leader, a follower and a restart.
 func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 	converted := 0
-	for seed := range uint64(10) {
+	for seed := range testseed.Range(uint64(10)) {
 		older, newer, follower, stored := enginetest.New(seed), enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
 		older.MaxFormat = storeformat.V9
 		loads := []*enginetest.Workload{enginetest.NewWorkload(older, seed), enginetest.NewWorkload(newer, seed)}
@@ -69,7 +70,7 @@ func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 			}
 		}
 	}
-	if converted < 10 {
+	if converted < 10 && testseed.AtLeast(10) {
 		t.Errorf("only %d keys were converted", converted)
 	}
 }

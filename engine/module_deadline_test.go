@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -41,7 +42,7 @@ func dueValues(ks *engine.Keyspace) map[string]int64 {
 func TestDeadlinesAgainstScan(t *testing.T) {
 	testtier.Slow(t)
 	woken := 0
-	for seed := range uint64(8) {
+	for seed := range testseed.Range(uint64(8)) {
 		r, rng := newReplicated(t), rand.New(rand.NewPCG(seed, 9))
 		w, applier := enginetest.NewWorkload(r.leader, seed), r.follower.NewApplier()
 		for turn := range 60 {
@@ -75,7 +76,7 @@ func TestDeadlinesAgainstScan(t *testing.T) {
 			woken += len(want)
 		}
 	}
-	if woken < 200 {
+	if woken < 200 && testseed.AtLeast(8) {
 		t.Errorf("only %d values were due", woken)
 	}
 }

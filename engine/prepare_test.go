@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -16,8 +15,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var bulkSeeds = flag.Uint64("bulk-seeds", 12, "seeds of TestBulkChanges")
 
 // bulkWork makes changes of hundreds of elements.
 type bulkWork struct {
@@ -153,7 +150,7 @@ func (w bulkWork) unit(ks *engine.Keyspace, rows engine.RowWriter) (err error) {
 // Whatever way large changes take, the store, a follower and a repaired leader end up with the same data.
 func TestBulkChanges(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range testseed.Range(*bulkSeeds) {
+	for seed := range testseed.Range(uint64(12)) {
 		leader, follower, stored := enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
 		leader.MinBulk = 40
 		w, applier := bulkWork{rand.New(rand.NewPCG(seed, 6)), leader.DB(0)}, follower.NewApplier()

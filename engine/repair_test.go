@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -24,7 +25,7 @@ func TestRepair(t *testing.T) {
 	if testing.Short() {
 		seeds = 10
 	}
-	for seed := range seeds {
+	for seed := range testseed.Range(seeds) {
 		nodes, stored := [2]*engine.Keyspace{enginetest.New(seed), enginetest.New(seed + 1)}, &enginetest.Rows{}
 		rng, now := rand.New(rand.NewPCG(seed, 5)), int64(1_700_000_000_000_000)
 		turns := func(ks *engine.Keyspace, n int) (e entry) {
@@ -71,8 +72,8 @@ func TestRepair(t *testing.T) {
 			repaired++
 		}
 	}
-	if repaired < int(seeds)*9 {
-		t.Errorf("only %d of %d terms ended with a repair", repaired, seeds*12)
+	if n := testseed.Count(int(seeds)); n > 1 && repaired < n*9 {
+		t.Errorf("only %d of %d terms ended with a repair", repaired, n*12)
 	}
 }
 

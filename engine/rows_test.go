@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -17,7 +18,7 @@ func TestRowsGiveTheKeyspace(t *testing.T) {
 	if testing.Short() {
 		seeds = 60
 	}
-	for seed := range seeds {
+	for seed := range testseed.Range(seeds) {
 		ks, rows := enginetest.New(seed), &enginetest.Rows{}
 		w := enginetest.NewWorkload(ks, seed)
 		w.Prepares = true
@@ -35,7 +36,7 @@ func TestRowsGiveTheKeyspace(t *testing.T) {
 // TestLoadGoesOn loads a keyspace now and then and goes on with the loaded one.
 func TestLoadGoesOn(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(40) {
+	for seed := range testseed.Range(uint64(40)) {
 		ks, rows := enginetest.New(seed), &enginetest.Rows{}
 		w, rng := enginetest.NewWorkload(ks, seed), rand.New(rand.NewPCG(seed, 3))
 		for turn := range 100 {

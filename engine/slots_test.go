@@ -3,7 +3,6 @@ package engine_test
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var exportSeeds = flag.Uint64("export-seeds", 60, "how many random exports to run")
 
 func inUnit(ks *engine.Keyspace, f func()) {
 	ks.BeginTurn(1)
@@ -46,7 +43,7 @@ func slotsOf(keys ...string) (set slots.Set) {
 func TestExportUnderWrites(t *testing.T) {
 	testtier.Slow(t)
 	set := slotsOf("key:0", "key:1", "key:2", "key:3", "key:4", "key:5", "key:6", "key:7")
-	for seed := range testseed.Range(*exportSeeds) {
+	for seed := range testseed.Range(uint64(60)) {
 		must := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {

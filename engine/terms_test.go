@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -48,7 +49,7 @@ func scanForTerms(db *engine.DB, q engine.TermQuery) (keys [][]byte) {
 func TestTermsAgainstScan(t *testing.T) {
 	testtier.Slow(t)
 	matches := 0
-	for seed := range uint64(12) {
+	for seed := range testseed.Range(uint64(12)) {
 		r, rng := newReplicated(t), rand.New(rand.NewPCG(seed, 9))
 		w, applier := enginetest.NewWorkload(r.leader, seed), r.follower.NewApplier()
 		text := func() (b []byte) {
@@ -86,7 +87,7 @@ func TestTermsAgainstScan(t *testing.T) {
 			}
 		}
 	}
-	if matches < 200 {
+	if matches < 200 && testseed.AtLeast(12) {
 		t.Errorf("only %d matches", matches)
 	}
 }

@@ -2,8 +2,8 @@ package persistence
 
 import (
 	"errors"
-	"flag"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"testing"
 
@@ -205,24 +205,18 @@ func (s *splitting) Set(key, value []byte) {
 	}
 }
 
-var crashRoundsFlag = flag.Int("crash-rounds", 0, "rounds of each test that crashes or damages a store; 0: a few hundred")
-
-// crashRounds returns the number of rounds: -crash-rounds, or few without it.
-func crashRounds(few int) uint64 {
-	n := *crashRoundsFlag
-	if n == 0 {
-		n = few
-	}
+// crashSeeds yields the seeds of a test that crashes a store.
+func crashSeeds() iter.Seq[uint64] {
 	if testing.Short() {
-		n = min(n, 60)
+		return testseed.Range(uint64(60))
 	}
-	return uint64(n)
+	return testseed.Range(uint64(200))
 }
 
 func TestCrashCloneKeepsEveryAcknowledgedTurn(t *testing.T) {
 	testtier.Slow(t)
 	failures := 0
-	for seed := range testseed.Range(crashRounds(200)) {
+	for seed := range crashSeeds() {
 		if err := newCrashRun(seed).run(); err != nil {
 			t.Error(err)
 			if failures++; failures == 5 {

@@ -160,7 +160,7 @@ func TestDamageIsFoundOrHarmless(t *testing.T) {
 	intact, states, o := storeToDamage(t)
 	last := states[len(states)-1]
 	found, harmless, older := map[string]int{}, map[string]int{}, map[string]int{}
-	for seed := range testseed.Range(max(400, crashRounds(400))) { // fewer may miss a kind of file
+	for seed := range testseed.Range(uint64(400)) {
 		fs := intact.CrashClone(vfs.CrashCloneCfg{})
 		rng := rand.New(rand.NewPCG(seed, 21))
 		what, file, ok := damage(t, fs, rng)
@@ -192,7 +192,7 @@ func TestDamageIsFoundOrHarmless(t *testing.T) {
 		}
 	}
 	t.Logf("found %v, harmless %v, an older state %v", found, harmless, older)
-	if found["sst"] == 0 || found["wal"] == 0 || found["MANIFEST"] == 0 {
+	if testseed.AtLeast(400) && (found["sst"] == 0 || found["wal"] == 0 || found["MANIFEST"] == 0) { // fewer may miss a kind of file
 		t.Error("no damage was found in tables, log or manifest")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
@@ -38,11 +39,11 @@ func storedRows(t *testing.T, s *Store) map[string]string {
 // zeros. Values are edits of the previous ones, in every size that is stored differently. Some flushes need several tables.
 func TestRowsAgainstModel(t *testing.T) {
 	testtier.Slow(t)
-	seeds := min(crashRounds(8), 400)
+	seeds := uint64(8)
 	if testing.Short() {
 		seeds = 4 // one for each choice of sizes
 	}
-	for seed := range seeds {
+	for seed := range testseed.Range(seeds) {
 		rng, fs := rand.New(rand.NewPCG(seed, 1)), crashfs.New()
 		o := testOptions(t, fs)
 		o.MemTableSize, o.Memory, o.LargeBytes = 16<<10<<rng.IntN(13), 128<<20, 1<<10<<rng.IntN(10)
@@ -191,7 +192,7 @@ func edited(rng *rand.Rand, b []byte) []byte {
 
 // TestDeltasAreShort covers changed fields, and a capped list, whose every element moves.
 func TestDeltasAreShort(t *testing.T) {
-	for seed := range uint64(2000) {
+	for seed := range testseed.Range(uint64(2000)) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		base := randomBytes(rng, 4000)
 		value := edited(rng, base)

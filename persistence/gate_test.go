@@ -11,7 +11,6 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // The reply gate from end to end: whatever a client was told, as a writer or as a reader, is there after a power failure.
@@ -108,7 +107,7 @@ func (g *gateRun) run(seed uint64) error {
 }
 
 func TestReleasedRepliesAreTrueAfterACrash(t *testing.T) {
-	for seed := range testseed.Range(crashRounds(200)) {
+	for seed := range crashSeeds() {
 		if err := new(gateRun).run(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

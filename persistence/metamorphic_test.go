@@ -2,7 +2,6 @@ package persistence
 
 import (
 	"context"
-	"flag"
 	"math/rand/v2"
 	"testing"
 
@@ -60,13 +59,11 @@ func metamorphicRun(t *testing.T, seed uint64, dice *rand.Rand) [32]byte {
 	return mustLoad(t, s).Digest()
 }
 
-var metamorphicSeeds = flag.Int("seeds", 20, "seeds of TestConditionsDoNotChangeTheState")
-
 func TestConditionsDoNotChangeTheState(t *testing.T) {
 	testtier.Slow(t)
-	seeds := *metamorphicSeeds
+	seeds := 20
 	if testing.Short() {
-		seeds = min(seeds, 5)
+		seeds = 5
 	}
 	for seed := range testseed.Range(uint64(seeds)) {
 		plain := enginetest.New(seed)

@@ -165,9 +165,9 @@ func (r *patchRun) randomUnit() {
 }
 
 func TestPatchedRowsSurviveACrash(t *testing.T) {
-	for i := range uint64(10) {
-		t.Run(fmt.Sprint("seed ", testseed.First()+i), func(t *testing.T) {
-			r := newPatchRun(t, testseed.First()+i)
+	for seed := range testseed.Range(uint64(10)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := newPatchRun(t, seed)
 			r.encodePatch()
 			r.commit()
 			for range 100 {

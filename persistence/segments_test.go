@@ -12,12 +12,13 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 func TestBoundariesFollowTheData(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(20) {
+	for seed := range testseed.Range(uint64(20)) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		var live liveRows
 		var b boundaries

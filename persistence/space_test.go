@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
@@ -118,7 +119,7 @@ func newChurn(t *testing.T, o Options, seed uint64) *churn {
 
 func TestSpaceFollowsLiveData(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(4) {
+	for seed := range testseed.Range(uint64(4)) {
 		fs := vfs.NewMem()
 		o := spaceOptions(t, fs)
 		c := newChurn(t, o, seed)
@@ -345,7 +346,7 @@ func TestCommitWaitsForSpace(t *testing.T) {
 
 func TestAbsorbKeepsTheOrder(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(uint64(300)) {
 		rng, pool := rand.New(rand.NewPCG(seed, 7)), new(pagePool)
 		whole, halves := &writeBuffer{pool: pool}, []*writeBuffer{{pool: pool}, {pool: pool}}
 		for i := range 40 {

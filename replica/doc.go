@@ -6,8 +6,8 @@
 // core.go and the files that it uses take every decision. They have no goroutine, lock, clock, disk or socket, so that the
 // simulator in this folder's tests can run whole clusters in one goroutine, from one seed. node.go adds what they lack.
 //
-// To see the run of a seed: go test ./replica -run TestSimulate -args -seed 7. The simulator finds 18 bugs that are planted on
-// purpose; sim_plant_test.go names them, each with the seed that finds it.
+// To see the run of a seed: go test ./replica -v -run 'TestSimulate$' -args -seed 7 -seeds 1. The simulator finds 18 bugs that are
+// planted on purpose; sim_plant_test.go names them, each with the seed that finds it.
 //
 // # Followers
 //

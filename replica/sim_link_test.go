@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -101,13 +102,13 @@ func TestSimulateSlowLinks(t *testing.T) {
 	testtier.Slow(t)
 	withoutChance(t)
 	deposed := false
-	for seed := range uint64(*simSeeds / 20) {
+	for seed := range testseed.Range(uint64(30)) {
 		if w := simulateSlowLinks(seed, false); len(w.failed) > 0 {
 			t.Errorf("seed %d: %s", seed, w.failed[0])
 		}
 		deposed = deposed || len(simulateSlowLinks(seed, true).failed) > 0 // about one seed in ten shows the planted bug
 	}
-	if !deposed {
+	if !deposed && testseed.AtLeast(30) {
 		t.Error("heartbeats that wait behind entries depose no leader, so the links are not slow enough")
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func settledCluster(t *testing.T, seed uint64) (*world, *simCluster) {
@@ -25,7 +27,7 @@ func (c *simCluster) anyFollower() *machine {
 // A preferred node that keeps failing gets leadership less and less often, and the others elect a leader although all have priority 0.
 func TestSimulatePriorities(t *testing.T) {
 	withoutChance(t)
-	for seed := range uint64(3) {
+	for seed := range testseed.Range(uint64(3)) {
 		w, c := settledCluster(t, seed)
 		c.quiet = true
 		preferred := c.anyFollower()

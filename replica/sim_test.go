@@ -17,11 +17,7 @@ import (
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
-var (
-	simSeeds = flag.Int("seeds", 600, "simulate so many runs")
-	simSeed  = flag.Uint64("seed", 0, "simulate only the run of this seed, and print its trace")
-	simBug   = flag.String("bug", "", "plant this bug, by its words in sim_plant_test.go")
-)
+var simBug = flag.String("bug", "", "plant this bug, by its words in sim_plant_test.go")
 
 // withoutChance makes the library's random waits the same in every run, until the test ends.
 func withoutChance(t *testing.T) {
@@ -53,11 +49,13 @@ func simulate(p plan) (w *world) {
 }
 
 // TestSimulate runs simulated clusters, one for each seed, and checks that they keep their promises.
+// With -seeds 1, it prints the trace of the run.
 func TestSimulate(t *testing.T) {
 	testtier.Slow(t)
 	withoutChance(t)
-	if *simSeed != 0 {
-		p := bug(*simBug).plan(*simSeed)
+	first, count := testseed.FirstOr(1), testseed.Count[uint64](600)
+	if count == 1 {
+		p := bug(*simBug).plan(first)
 		p.traced = true
 		w := simulate(p)
 		fmt.Fprintln(os.Stdout, strings.Join(w.trace, "\n"))
@@ -66,19 +64,20 @@ func TestSimulate(t *testing.T) {
 		}
 		return
 	}
-	end := testseed.First() + uint64(*simSeeds)
 	var next, runs atomic.Uint64
 	began := time.Now()
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
 			for !t.Failed() {
-				seed := testseed.First() + next.Add(1)
-				if seed > end {
+				i := next.Add(1) - 1
+				if i >= count {
 					return
 				}
+				seed := first + i
 				if w := simulate(bug(*simBug).plan(seed)); len(w.failed) > 0 {
-					t.Errorf("seed %d: %s\nrun it again with -args -seed %d", seed, w.failed[0], seed)
+					t.Errorf("seed %d: %s\nfor its trace: go test ./replica -v -run 'TestSimulate$' -args -seed %d -seeds 1 -bug %q",
+						seed, w.failed[0], seed, *simBug)
 				}
 				runs.Add(1)
 			}
@@ -91,7 +90,7 @@ func TestSimulate(t *testing.T) {
 // TestSameSeedSameRun makes sure that a failure can be repeated.
 func TestSameSeedSameRun(t *testing.T) {
 	withoutChance(t)
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := range testseed.RangeFrom(1, uint64(20)) {
 		a, b := simulate(plan{seed: seed, traced: true}), simulate(plan{seed: seed, traced: true})
 		for i := range max(len(a.trace), len(b.trace)) {
 			if i >= len(a.trace) || i >= len(b.trace) || a.trace[i] != b.trace[i] {

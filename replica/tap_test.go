@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/persistence/raftlog"
 )
@@ -67,7 +68,7 @@ func randomLog(t *testing.T, r *rand.Rand, o raftlog.Options) (*raftlog.Log, rec
 
 func TestTapBeginsInTheLog(t *testing.T) {
 	const fileBytes = 10 << 10
-	for seed := range uint64(200) {
+	for seed := range testseed.Range(uint64(200)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		log, all := randomLog(t, r, raftlog.Options{FS: vfs.NewMem(), Dir: "log", ID: 1, New: true, FileBytes: fileBytes, Index: 1,
 			Term: 1, Members: twoMembers.conf()})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -51,7 +52,7 @@ func TestBulkAgainstLoops(t *testing.T) {
 		}
 		return nil
 	}
-	for seed := 1; seed <= 900; seed++ {
+	for seed := range testseed.RangeFrom(1, 900) {
 		before := w.ks.Digest()
 		got := w.do("B.RUN", "k", fmt.Sprint(seed))
 		if seed%4 == 0 && strings.HasPrefix(got, "-UNDO") && w.ks.Digest() == before {

@@ -3,7 +3,6 @@ package scripting
 // Random graphs of libraries that share state in Lua. Each history runs with the reuse of memory on, off and poisoned, against a model.
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
@@ -15,8 +14,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/scripting/lua"
 )
-
-var graphs = flag.Int("graphs", 40, "how many histories TestLibraryGraphs generates")
 
 // A stateKind is a way to hold one value in the top-level variable s. Only a registered function runs create, so the exports of a
 // library that starts without state reach nothing that they could change.
@@ -245,7 +242,7 @@ func runGraph(t *testing.T, seed uint64, mode lua.ReuseMode, blind bool, reached
 
 func TestLibraryGraphs(t *testing.T) {
 	reached := map[string]int{}
-	for seed := range testseed.Range(uint64(*graphs)) {
+	for seed := range testseed.Range(uint64(40)) {
 		for _, blind := range []bool{false, true} {
 			var want []string
 			for _, mode := range []lua.ReuseMode{lua.ReuseOff, lua.ReuseOn, lua.ReusePoisoned} {
@@ -262,7 +259,7 @@ func TestLibraryGraphs(t *testing.T) {
 		}
 	}
 	for _, state := range []string{waits, "state loaded during a preemption", "late state written through another library"} {
-		if reached[state] == 0 && *graphs >= 10 {
+		if reached[state] == 0 && testseed.AtLeast(10) {
 			t.Errorf("no history has reached %q", state)
 		}
 	}

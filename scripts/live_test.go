@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
 )
@@ -271,7 +272,7 @@ func TestSlidingLogModel(t *testing.T) {
 		t.Fatal("the script does not read the clock as this test expects")
 	}
 	sha := do(t, c, "SCRIPT", "LOAD", source).String()
-	for seed := range uint64(20) {
+	for seed := range testseed.Range(uint64(20)) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		limit := 1 + rng.IntN(6)
 		// Long enough in real time that the key does not expire while the test's clock runs.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -11,8 +10,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var followSeeds = flag.Int("follow-seeds", 10, "seeds of TestFollowCommands")
 
 // commands of every type that changes data. A letter stands for a random word: K a key, F a field or member, N a small
 // number, T some ms.
@@ -68,7 +65,7 @@ func TestFollowCommands(t *testing.T) {
 			t.Log(last)
 		}
 	}()
-	for seed := range testseed.Range(*followSeeds) {
+	for seed := range testseed.Range(10) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 5))
 		c.elect(seed % 2)
 		w := c.dial(seed % 2)

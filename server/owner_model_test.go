@@ -5,7 +5,6 @@ package server
 // nor its caller may read.
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -16,8 +15,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var ownerSeeds = flag.Int("owner-seeds", 20, "seeds of TestOwnerModel")
 
 var modelUsers = []struct{ name, rules string }{
 	{"root", "~* +@all"},
@@ -160,13 +157,13 @@ func runOwnerModel(t *testing.T, seed int, plant func(*Server)) (history string,
 func TestOwnerModel(t *testing.T) {
 	testtier.Slow(t)
 	total := 0
-	for seed := range testseed.Range(*ownerSeeds) {
+	for seed := range testseed.Range(20) {
 		history, elevated := runOwnerModel(t, seed, func(*Server) {})
 		if total += elevated; history != "" {
 			t.Fatalf("seed %d:\n%s", seed, history)
 		}
 	}
-	if total < 50**ownerSeeds {
+	if total < 50*testseed.Count(20) && testseed.AtLeast(2) {
 		t.Errorf("only %d reads had an owner's permissions", total)
 	}
 }
@@ -218,7 +215,7 @@ func runRoleModel(t *testing.T, seed int, library string) (violation string, loc
 }
 
 func TestOwnerModelOfKeyRoles(t *testing.T) {
-	for seed := range testseed.Range(*ownerSeeds) {
+	for seed := range testseed.Range(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if violation, locks := runRoleModel(t, seed, checkedLibrary); violation != "" || locks == 0 {
 				t.Errorf("after %d locks: %s", locks, violation)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/resp"
 )
@@ -71,7 +72,7 @@ var expiring = []string{
 // own check runs after each.
 func TestPauseAtAnyCommand(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(20) {
+	for seed := range testseed.Range(uint64(20)) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		p := newPausing(t)
 		var clients []*conn

@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -24,14 +23,10 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
-)
-
-var (
-	liveSeeds = flag.Int("live-seeds", 1, "seeds of the TestLiveModel tests")
-	liveSeed  = flag.Int("live-seed", 1, "the first of them")
 )
 
 const liveLibrary = `#!lua name=model
@@ -387,8 +382,8 @@ func (m *liveModel) run(steps, faultEvery int) error {
 }
 
 func forLiveSeeds(t *testing.T, f func(t *testing.T, seed int)) {
-	for i := range *liveSeeds {
-		t.Run(fmt.Sprint("seed ", *liveSeed+i), func(t *testing.T) { f(t, *liveSeed+i) })
+	for seed := range testseed.RangeFrom(1, 1) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { f(t, seed) })
 	}
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -19,8 +18,6 @@ import (
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server/logs"
 )
-
-var reloadRounds = flag.Int("reloads", 150, "rounds of TestWhatWasAcceptedLoadsAgain")
 
 // life is a server on a disk in memory, which is killed and started again.
 type life struct {
@@ -155,10 +152,10 @@ func TestAUserWhoseRulesAreRefusedMayDoNothing(t *testing.T) {
 }
 
 // TestWhatWasAcceptedLoadsAgain sends random SCRIPT, FUNCTION, ACL and CONFIG commands. Whatever the server has accepted of them, it comes
-// up after a crash, in the same state. Run it with -args -reloads 100000 for more rounds.
+// up after a crash, in the same state. make reload runs more seeds.
 func TestWhatWasAcceptedLoadsAgain(t *testing.T) {
 	testtier.Slow(t)
-	seeds := max(1, *reloadRounds/restarts)
+	seeds := 15
 	if testing.Short() {
 		seeds = 3 // one for each place that holds users
 	}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // screen is a terminal that understands what the editor writes.
@@ -158,7 +160,7 @@ func TestEnd(t *testing.T) {
 // terminal wraps them, with the cursor where the next letter goes.
 func TestDrawing(t *testing.T) {
 	keys := []string{"a", "b", " ", "世", "é", "\x7f", "\x02", "\x06", "\x01", "\x05", "\x17", "\x19", "\x0b", "\x1b[A", "\x1b[B", "\x0c"}
-	for seed := range uint64(200) {
+	for seed := range testseed.Range(uint64(200)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		columns := 8 + random.IntN(12)
 		e, s := edit(t, columns, "")

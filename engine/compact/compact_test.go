@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func texts(b []byte) []string {
@@ -106,7 +108,7 @@ func TestSizes(t *testing.T) {
 }
 
 func TestAgainstSlice(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testseed.Range(uint64(30)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		pick := func() string {
 			switch r.IntN(3) {

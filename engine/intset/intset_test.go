@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func same(t testing.TB, b []byte, model []int64) {
@@ -45,7 +47,7 @@ func step(t testing.TB, b []byte, model []int64, v int64, add bool) ([]byte, []i
 }
 
 func TestAgainstSlice(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testseed.Range(uint64(40)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var b []byte
 		var model []int64

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -188,7 +189,7 @@ func remove(t testing.TB, l *List, m []string, elem string, count int, ch Change
 
 func TestAgainstSlice(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(12) {
+	for seed := range testseed.Range(uint64(12)) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		l, st := New(), &store{rows: map[int64]string{}, t: t}
 		var m []string

@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 // TestAgainstModel grows maps to three levels and empties them again.
 func TestAgainstModel(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(6) {
+	for seed := range testseed.Range(uint64(6)) {
 		rng, m, model := rand.New(rand.NewPCG(seed, 1)), &Map{}, map[string][]byte{}
 		valueSize := []int{10, 700, 3000}[seed%3]
 		const keys, steps = 6000, 24000

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func pairs(s ...string) [][]byte {
@@ -294,7 +296,7 @@ func rowsOf(s *Stream) map[string]string {
 }
 
 func TestEntriesAgainstModel(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testseed.Range(uint64(6)) {
 		runModel(t, seed, 400, Limits{NodeBytes: 500, NodeEntries: 7})
 	}
 	runModel(t, 99, 300, Limits{NodeEntries: 3})
@@ -333,7 +335,7 @@ func TestUndoOfALargeTrimRestoresEveryEntry(t *testing.T) {
 }
 
 func TestGroupsAgainstModel(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testseed.Range(uint64(5)) {
 		groupModel(t, seed, 3000)
 	}
 }

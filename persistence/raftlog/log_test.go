@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -243,7 +244,7 @@ func play(seed uint64, steps int) error {
 
 func TestCrashesKeepWhatWasSynced(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range uint64(100) {
+	for seed := range testseed.Range(uint64(100)) {
 		if err := play(seed, 100); err != nil {
 			t.Fatal(err)
 		}

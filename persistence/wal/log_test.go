@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func testOptions(fs vfs.FS) Options { return Options{FS: fs, Seed: 5, FileSize: 8 << 10} }
@@ -83,7 +85,7 @@ func (j *journal) reopen(o Options) (again *journal, oldest, newest uint64, err 
 
 // TestCrashes: after a power failure the log has everything that was synced and not released, and no gap.
 func TestCrashes(t *testing.T) {
-	for seed := range uint64(450) {
+	for seed := range testseed.Range(uint64(450)) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		fs := vfs.NewCrashableMem()
 		j := newJournal(t, testOptions(fs))

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // TestRestartsWithoutWrites crashes a log whose owner has checkpointed every record that is on disk, and restarts it twice. A
@@ -17,7 +19,7 @@ func TestRestartsWithoutWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(uint64(300)) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		fs := vfs.NewCrashableMem()
 		l := New(testOptions(fs))

@@ -16,6 +16,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripting/internal/jit"
@@ -209,14 +210,14 @@ func TestCompiledLoops(t *testing.T) {
 	needCompiler(t)
 	defer runtime.KeepAlive(make([]byte, 32<<20)) // with a tiny heap the collector would keep the loops interpreted
 	var programs, traces int64
-	for start := time.Now(); *loopTime == 0 && programs < 1000 || time.Since(start) < *loopTime; programs++ {
-		difference, n := compareLoops(*diffSeed + uint64(programs))
+	for start := time.Now(); *loopTime == 0 && programs < int64(testseed.Count(1000)) || time.Since(start) < *loopTime; programs++ {
+		difference, n := compareLoops(testseed.FirstOr(1) + uint64(programs))
 		if difference != "" {
 			t.Fatal(difference)
 		}
 		traces += n
 	}
-	if t.Logf("%d programs, %d traces", programs, traces); traces < programs {
+	if t.Logf("%d programs, %d traces", programs, traces); traces < programs && testseed.AtLeast(1000) {
 		t.Error("too little was compiled")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -99,7 +100,7 @@ func TestCoverChangesNothing(t *testing.T) {
 		}
 		return text
 	}
-	for seed := range uint64(500) {
+	for seed := range testseed.Range(uint64(500)) {
 		source := randomProgram(rand.New(rand.NewPCG(seed, 1)))
 		if want, got := result(source, false), result(source, true); got != want {
 			t.Fatalf("seed %d: got\n%s\nwant\n%s", seed, got, want)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // diffDriver runs the program in ARGV[1], so that redis compiles and caches one script only.
@@ -24,7 +25,6 @@ return tostring(ok) .. ' ' .. type(r)`
 var (
 	diffPrograms = flag.Int("programs", 0, "how many generated programs to compare with redis-server; 0: the tests are skipped")
 	diffPeer     = flag.String("peer", "redis70", "the server to compare with: redis70, redis88 or valkey91")
-	diffSeed     = flag.Uint64("seed", 1, "seed of the generated programs")
 )
 
 func TestLanguageDiff(t *testing.T) {
@@ -33,7 +33,7 @@ func TestLanguageDiff(t *testing.T) {
 	}
 	redis := liveredis.StartPeer(t, redistest.Peer{Name: *diffPeer})
 	sha := redis.Do("SCRIPT", "LOAD", diffDriver)
-	r := rand.New(rand.NewPCG(*diffSeed, 2))
+	r := rand.New(rand.NewPCG(testseed.FirstOr(1), 2))
 	ours := newDiffer(t)
 	different, failed, compile, endless, excused := 0, 0, 0, 0, 0
 	for range *diffPrograms {

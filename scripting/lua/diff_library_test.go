@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func TestLibraryDiff(t *testing.T) {
@@ -22,7 +23,7 @@ func TestLibraryDiff(t *testing.T) {
 		ordered = liveredis.StartPeer(t, redistest.Redis88)
 	}
 	s := New()
-	g := generator{rand.New(rand.NewPCG(*diffSeed, 1))}
+	g := generator{rand.New(rand.NewPCG(testseed.FirstOr(1), 1))}
 	kinds := []func() string{g.formatCall, g.patternCall, g.jsonEncode, g.jsonDecode, g.packCall, g.unpackCall, g.structPack, g.structUnpack, g.numbers, g.tableCall, g.stringCall, g.bitCall}
 	different := 0
 	for i := range *diffPrograms {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // randomRules returns rules that a parser accepts in this order.
@@ -58,7 +59,7 @@ func TestUserReadsItsOwnRules(t *testing.T) {
 	for _, rules := range []string{"%RW~* ~a %R~b", "%R~* %W~* ~a", "+get|A -@all +get|A ~a|b", "(%RW~* ~b +get)"} {
 		same(rules)
 	}
-	for seed := range uint64(500) {
+	for seed := range testseed.Range(uint64(500)) {
 		same(randomRules(rand.New(rand.NewPCG(seed, 0)), "get", "set", "mget"))
 	}
 }
@@ -75,7 +76,7 @@ func TestCommandsAdded(t *testing.T) {
 	before.Table.Register(library("lib.get"))
 	after := parser()
 	after.AllowMissing = true
-	for seed := range uint64(500) {
+	for seed := range testseed.Range(uint64(500)) {
 		rules := randomRules(rand.New(rand.NewPCG(seed, 1)), "get", "lib.get", "lib.get")
 		a, b := before.user(t, rules), after.user(t, rules)
 		added := library("lib.get")

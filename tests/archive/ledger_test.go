@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -20,10 +19,9 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
-
-var seed = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
 
 // appendEntry adds "number:server time" to a list, and counts it.
 const appendEntry = `local t = redis.call('TIME')
@@ -112,10 +110,7 @@ func TestLedger(t *testing.T) {
 	for name, deploy := range kinds {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := *seed
-			if s == 0 {
-				s = rand.Uint64()
-			}
+			s := testseed.FirstOr(1)
 			t.Log("seed", s)
 			bin, url := build(t), "file://"+t.TempDir()
 			settings, from := []string{"archive-url=" + url}, []string{"restore", "--from", url}

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -68,7 +69,7 @@ func TestMeasure(t *testing.T) {
 func TestMeasureSlowBucket(t *testing.T) {
 	measure.Only(t, "archive")
 	const bytesPerSecond, valueSize, keys, clients = 50e6, 50_000, 1000, 8
-	mock := s3mock.Start(t, *seed)
+	mock := s3mock.Start(t, testseed.FirstOr(1))
 	mock.SetFaults(s3mock.Faults{Latency: 200 * time.Millisecond, Errors: 0.05})
 	settings := s3Settings(mock.URL, "slow")
 	p := archivingServer(t, settings...)

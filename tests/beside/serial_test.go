@@ -19,6 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/tidwall/resp"
@@ -26,7 +27,6 @@ import (
 
 var (
 	histories = flag.Int("histories", 50, "how many histories are made and checked")
-	seed      = flag.Uint64("seed", 1, "of the programs; 0 is a new seed")
 	clients   = flag.Int("clients", 16, "clients of a history")
 	perClient = flag.Int("programs", 3, "programs that each client runs in a history")
 	restarts  = flag.Int("restarts", 25, "kill -9 and a start come after so many histories")
@@ -77,10 +77,7 @@ type lab struct {
 }
 
 func newLab(t *testing.T, bin string) *lab {
-	l := &lab{t: t, bin: bin, dir: t.TempDir(), seed: *seed}
-	if l.seed == 0 {
-		l.seed = rand.Uint64()
-	}
+	l := &lab{t: t, bin: bin, dir: t.TempDir(), seed: testseed.FirstOr(1)}
 	t.Logf("-seed %d", l.seed)
 	l.start()
 	t.Cleanup(func() { l.server.Kill() })

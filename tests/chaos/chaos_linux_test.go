@@ -3,7 +3,6 @@
 package chaos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -28,6 +27,7 @@ import (
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -35,7 +35,6 @@ const _ = testtier.SlowPackage
 
 var (
 	minutes = flag.Float64("minutes", 0.25, "how long faults are injected; TestChaos continues until it has injected every kind")
-	seed    = flag.Uint64("seed", 1, "of the faults and the clients; 0 is a new seed")
 	only    = flag.String("faults", "", "names of faults, separated by commas; empty: all")
 	shards  = flag.Int("shards", 0, "shards on each machine, at least 2; 0: one unsharded group")
 )
@@ -61,8 +60,7 @@ func TestChaos(t *testing.T) {
 
 // rerun runs the test in namespaces of its own. flags override those that it passes on.
 func rerun(t *testing.T, flags ...string) {
-	seed := cmp.Or(*seed, uint64(time.Now().UnixNano()))
-	bin := proctest.Build(t)
+	bin, seed := proctest.Build(t), testseed.FirstOr(1)
 	netlab.Rerun(t, append([]string{"-binary", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", seed),
 		fmt.Sprint("-shards=", *shards), fmt.Sprint("-longest-cut=", *longestCut), fmt.Sprint("-recovery=", *recovery)}, flags...)...)
 }
@@ -98,7 +96,7 @@ func newRun(t *testing.T) *run {
 }
 
 func emptyRun(t *testing.T) *run {
-	return &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(*seed, 0)),
+	return &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(testseed.FirstOr(1), 0)),
 		ballastKeys: 20_000, movePause: 100 * time.Millisecond,
 		world: &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0, paced: *shards > 0}}
 }
@@ -119,7 +117,7 @@ func (r *run) play(breakThings func(context.Context)) {
 	defer stop()
 	var work sync.WaitGroup
 	r.startClients(ctx, &work)
-	books := ledger.New(*seed)
+	books := ledger.New(testseed.FirstOr(1))
 	work.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			visit, leave := context.WithTimeout(ctx, time.Second)
@@ -153,11 +151,11 @@ func (r *run) workload() (context.Context, context.CancelFunc) {
 func (r *run) startClients(ctx context.Context, work *sync.WaitGroup) {
 	var now atomic.Int64
 	for id := range clients {
-		c := newClient(r.world, id, *seed)
+		c := newClient(r.world, id, testseed.FirstOr(1))
 		work.Go(func() { c.run(ctx, func() int { return int(now.Load()) }) })
 	}
 	for id := range contenders {
-		c := newClient(r.world, clients+id, *seed)
+		c := newClient(r.world, clients+id, testseed.FirstOr(1))
 		work.Go(func() { r.leases.contend(ctx, c) })
 	}
 	work.Go(func() {
@@ -274,7 +272,7 @@ func (r *run) check() {
 			continue
 		}
 		_, info := porcupine.CheckOperationsVerbose(objects(), object, time.Minute)
-		file := filepath.Join(os.TempDir(), fmt.Sprintf("evald-chaos-%d.html", *seed))
+		file := filepath.Join(os.TempDir(), fmt.Sprintf("evald-chaos-%d.html", testseed.FirstOr(1)))
 		if err := porcupine.VisualizePath(objects(), info, file); err != nil {
 			r.t.Error(err)
 		}

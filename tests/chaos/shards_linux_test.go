@@ -25,6 +25,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/tool/rebalance"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -55,7 +56,7 @@ type shardRun struct {
 }
 
 func (r *run) playShards(breakThings func(context.Context)) {
-	s, books := &shardRun{run: r}, ledger.New(*seed)
+	s, books := &shardRun{run: r}, ledger.New(testseed.FirstOr(1))
 	s.fill()
 	r.world.last = time.Now()
 	ctx, stop := r.workload()
@@ -69,7 +70,7 @@ func (r *run) playShards(breakThings func(context.Context)) {
 		}
 	}} {
 		work.Go(func() {
-			step(ctx, rand.New(rand.NewPCG(*seed, uint64(clients+i))))
+			step(ctx, rand.New(rand.NewPCG(testseed.FirstOr(1), uint64(clients+i))))
 			stop()
 		})
 	}

@@ -13,15 +13,13 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage
 
-var (
-	seed  = flag.Uint64("seed", 1, "of the moments at which processes are killed")
-	kills = flag.Int("kills", 6, "how often a node is killed while it copies")
-)
+var kills = flag.Int("kills", 6, "how often a node is killed while it copies")
 
 // TestNodesComeAndGo kills the leader, brings it back, and empties the directory of another node.
 func TestNodesComeAndGo(t *testing.T) {
@@ -74,8 +72,8 @@ func TestKilledWhileCopying(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	random := rand.New(rand.NewPCG(*seed, 0))
-	t.Logf("-seed %d", *seed)
+	random := rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
+	t.Logf("-seed %d", testseed.FirstOr(1))
 	emptied := (leader + 1) % 3
 	c.Nodes[emptied].Kill()
 	for range *kills {

@@ -14,7 +14,7 @@ import (
 
 // TestCallbacksCommitOnce kills the server while triggers, timers, a cron job and a consumer run.
 func TestCallbacksCommitOnce(t *testing.T) {
-	seed := testseed.First() + 1
+	seed := testseed.FirstOr(1)
 	binary, dir, books, rng := proctest.Build(t), t.TempDir(), ledger.New(seed), rand.New(rand.NewPCG(seed, 40))
 	for round := range *rounds/2 + 2 {
 		s := start(t, binary, dir, []string{"always", "everysec", "no"}[round%3])

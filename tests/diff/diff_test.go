@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -17,16 +17,8 @@ const _ = testtier.SlowPackage
 
 var (
 	commands = flag.Int("commands", 5000, "how many commands to compare")
-	seed     = flag.Uint64("seed", 1, "of the first round; 0: by the clock")
 	rounds   = flag.Int("differences", 20, "stop after so many differing rounds")
 )
-
-func firstSeed() uint64 {
-	if *seed == 0 {
-		return uint64(time.Now().UnixNano())
-	}
-	return *seed
-}
 
 // rareSeeds are rounds that reach a difference from Redis 8.8 which short runs miss. Every run includes them.
 var rareSeeds = []uint64{
@@ -56,7 +48,7 @@ func TestSameReplies(t *testing.T) {
 }
 
 func (p *pair) rounds(t *testing.T) {
-	first := firstSeed()
+	first := testseed.FirstOr(1)
 	t.Logf("%d commands, seeds from %d", *commands, first)
 	failed := 0
 	for n := uint64(0); int(n)*roundLen < *commands && failed < *rounds; n++ {

@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func (p *pair) extensions(t *testing.T) {
-	first, step := firstSeed(), (*generator).eventCall
+	first, step := testseed.FirstOr(1), (*generator).eventCall
 	if p.peer == redistest.Redis70 {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // future is the time of the entries. It keeps the clock out of their IDs.
@@ -38,7 +39,7 @@ func (g *generator) producerStep() [][]string {
 
 func TestProducersAndClaims(t *testing.T) {
 	p := &pair{redis: redistest.Redis88.Start(t), own: proctest.Start(t, proctest.Build(t)), peer: redistest.Redis88}
-	for n, first := 0, firstSeed(); n*roundLen < *commands; n++ {
+	for n, first := 0, testseed.FirstOr(1); n*roundLen < *commands; n++ {
 		g := newGenerator(first + uint64(n))
 		setup := [][]string{{"HELLO", g.pick("2", "3")}, {"FLUSHALL"}, {"CONFIG", "SET", "stream-idmp-maxsize", g.pick("2", "100")},
 			{"XADD", "s", future, "a", "b"}, {"XGROUP", "CREATE", "s", "g", "0"},

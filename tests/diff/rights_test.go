@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
@@ -35,7 +36,7 @@ func TestSameRights(t *testing.T) {
 	r := &rights{bin: proctest.Build(t), reviewed: reviewedRights()}
 	r.startWithFile(t)
 	r.findCommands(t)
-	first := firstSeed()
+	first := testseed.FirstOr(1)
 	t.Logf("%d decisions, seeds from %d", *decisions, first)
 	next := *decisions / 10
 	for n := first; r.decided < *decisions && r.failed < *rounds; n++ {

@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
@@ -19,7 +20,7 @@ import (
 
 // TestForeignKeysStaySecret runs a user's random commands on both.
 func TestForeignKeysStaySecret(t *testing.T) {
-	first := firstSeed()
+	first := testseed.FirstOr(1)
 	t.Logf("%d calls, seeds from %d", *decisions, first)
 	s := newSecrets(t)
 	for n := 0; n*callsInSecret < *decisions; n++ {

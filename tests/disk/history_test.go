@@ -17,14 +17,12 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed; 0 for a random one")
-	servers   = flag.Uint64("servers", 3, "histories for one server")
-	groups    = flag.Uint64("groups", 1, "histories for a group of three nodes")
-	steps     = flag.Int("steps", 50, "steps in a history")
-	members   = flag.Int("member-bytes", kb, "the largest member of a set or sorted set, which is part of its row's key")
+	steps   = flag.Int("steps", 50, "steps in a history")
+	members = flag.Int("member-bytes", kb, "the largest member of a set or sorted set, which is part of its row's key")
 )
 
 const databases = 2
@@ -32,12 +30,9 @@ const databases = 2
 // After any history, no acknowledged write is lost, no refused write is applied, and deleting the data brings writes back.
 func TestHistories(t *testing.T) {
 	t.Parallel()
-	bin, first := build(t), *firstSeed
-	if first == 0 {
-		first = rand.Uint64N(1e9)
-	}
-	for kind, seeds := range map[string]uint64{"server": *servers, "group": *groups} {
-		for seed := first; seed < first+seeds; seed++ {
+	bin := build(t)
+	for kind, seeds := range map[string]uint64{"server": 3, "group": 1} {
+		for seed := range testseed.RangeFrom(1, seeds) {
 			t.Run(fmt.Sprintf("%s/seed=%d", kind, seed), func(t *testing.T) {
 				t.Parallel()
 				newHistory(t, bin, seed, kind == "group").run(seed)

@@ -3,7 +3,6 @@ package generated
 // This file generates clients from random headers with awkward names and texts, and compiles them.
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/importer"
@@ -18,10 +17,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/generate"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/scripts"
 )
-
-var headerSeed = flag.Uint64("header-seed", 1, "seed of the random headers")
 
 // randomLibrary returns a library of four functions, as the header parser reads it.
 func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
@@ -78,7 +76,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 // randomClients writes clients into files with that extension.
 func randomClients(t *testing.T, language, extension string) (paths []string) {
 	dir := t.TempDir()
-	rng := rand.New(rand.NewPCG(*headerSeed, 0))
+	rng := rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
 	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error " +
 		"shop bad_error err_bad function_error symbol")
 	for tries := 0; len(paths) < 2*len(names); tries++ {

@@ -83,7 +83,7 @@ func recordedArrays(t *testing.T, theirs, _ conn) {
 
 func randomArrays(t *testing.T, theirs, ours conn) {
 	f := family{typeName: "array", writes: arrayFamily.writes + arrayReads}
-	for seed := range testseed.Range(uint64(*seeds)) {
+	for seed := range testseed.Range(uint64(2)) {
 		r := rand.New(rand.NewPCG(seed, 88))
 		for _, c := range []conn{theirs, ours} {
 			c.play("FLUSHALL => OK\nHELLO " + strconv.Itoa(2+int(seed%2)) + " => ...")
@@ -111,7 +111,7 @@ func randomArrays(t *testing.T, theirs, ours conn) {
 
 // Redis's payloads have some fractions in binary, and they must get their text back.
 func arrayFractions(t *testing.T, theirs, ours conn) {
-	r, values := rand.New(rand.NewPCG(testseed.First()+1, 88)), make([]string, 1000**seeds)
+	r, values := rand.New(rand.NewPCG(testseed.FirstOr(1), 88)), make([]string, 1000*testseed.Count(2))
 	for i := range values {
 		values[i] = strconv.FormatFloat(r.NormFloat64()*math.Pow10(r.IntN(30)-9), 'f', max(-1, r.IntN(24)-6), 64)
 	}

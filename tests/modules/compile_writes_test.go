@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -59,7 +60,7 @@ end}
 
 func TestCompiledWrites(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range *seeds {
+	for seed := range testseed.Range(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { testCompiledWrites(t, rand.New(rand.NewPCG(uint64(seed), 1))) })
 	}
 }

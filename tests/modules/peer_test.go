@@ -25,7 +25,7 @@ func redisBloom(t *testing.T, args ...string) conn {
 
 // The replication link sends these commands as they are, so both sides must end with the same bytes.
 func TestRedisBloomHasTheSameState(t *testing.T) {
-	theirs, ours, r := redisBloom(t), serve(t), rand.New(rand.NewPCG(testseed.First()+1, 2))
+	theirs, ours, r := redisBloom(t), serve(t), rand.New(rand.NewPCG(testseed.FirstOr(1), 2))
 	both := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
 		ours.Want(theirs.Try(line), line)

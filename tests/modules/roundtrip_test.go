@@ -3,7 +3,6 @@ package modules
 // What evald writes, evald loads: DUMP and RESTORE of every type, and RDB files.
 
 import (
-	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -24,8 +23,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/tests/diff"
 )
-
-var seeds = flag.Int("seeds", 2, "seeds of TestDumpAndRestoreAfterRandomCommands")
 
 // A family has the commands for one type. A word that begins with % is drawn from that pool, and KEY is one of two keys.
 type family struct {
@@ -222,7 +219,7 @@ func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint6
 	s := evaldtest.StartWith(t, evaldtest.Options{Log: slog.New(slog.DiscardHandler), Time: time.Unix(2e9, 0), // nothing expires
 		Config: map[string]string{"enable-debug-command": "yes"}})
 	c := dial(t, s.Addr())
-	for seed := range testseed.Range(uint64(*seeds)) {
+	for seed := range testseed.Range(uint64(2)) {
 		c.Try("FLUSHALL")
 		next := start(seed)
 		for range steps {
@@ -237,7 +234,7 @@ func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint6
 			}
 		}
 	}
-	if len(wantTypes) > 0 {
+	if len(wantTypes) > 0 && testseed.AtLeast(2) {
 		t.Errorf("the test has seen no value of %v", wantTypes)
 	}
 }

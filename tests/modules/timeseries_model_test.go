@@ -129,7 +129,7 @@ func TestSeriesAgainstModel(t *testing.T) {
 	testtier.Slow(t)
 	s, c := serveOnDisk(t)
 	plain := aggregators[:len(aggregators)-1] // twa is compared with recorded replies
-	for seed := range testseed.Range(uint64(3 * *seeds)) {
+	for seed := range testseed.Range(uint64(6)) {
 		r, model, last := rand.New(rand.NewPCG(seed, 52)), map[int]float64{}, 0
 		rule := rangeQuery{to: math.MaxInt, bucket: 5 + r.IntN(60), align: r.IntN(99), aggregator: plain[r.IntN(len(plain))]}
 		c.play(fmt.Sprintf("FLUSHALL => OK\nTS.CREATE d CHUNK_SIZE 48 => OK\nTS.CREATE s CHUNK_SIZE %d ENCODING %s => OK\n"+

@@ -56,7 +56,7 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 			t.Fatalf("%s\n got %.400s\nwant %.400s", line, a, b)
 		}
 	}
-	for seed := range testseed.Range(uint64(5 * *seeds)) {
+	for seed := range testseed.Range(uint64(10)) {
 		r, last := rand.New(rand.NewPCG(seed, 52)), 0
 		for _, c := range []conn{ours, theirs} {
 			c.Try("FLUSHALL")

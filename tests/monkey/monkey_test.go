@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -20,15 +21,12 @@ const _ = testtier.SlowPackage
 
 var (
 	minutes = flag.Float64("minutes", 0.17, "how long the monkeys play")
-	seed    = flag.Uint64("seed", 1, "where the dice begin; 0 is a new seed")
 	race    = flag.Bool("race", false, "build the server with the race detector")
 	avoid   = flag.String("avoid", "", "never send commands that match this regular expression: goes past a defect that is known")
 )
 
 func TestMonkey(t *testing.T) {
-	if *seed == 0 {
-		*seed = uint64(time.Now().UnixNano())
-	}
+	seed := testseed.FirstOr(1)
 	t.Setenv("GOTRACEBACK", "crash") // a server that hangs shows the stack of every thread
 	limit := time.Second
 	bin := *proctest.Binary
@@ -44,18 +42,20 @@ func TestMonkey(t *testing.T) {
 		bin = proctest.Build(t)
 	}
 	known := regexp.MustCompile(*avoid)
-	w := newWorld(bin, t.TempDir(), *seed, limit, func(args []string) bool { return *avoid != "" && known.MatchString(strings.Join(args, " ")) })
+	w := newWorld(bin, t.TempDir(), seed, limit, func(args []string) bool {
+		return *avoid != "" && known.MatchString(strings.Join(args, " "))
+	})
 	start := time.Now()
 	w.run(time.Duration(*minutes*float64(time.Minute)), 14)
 	sent := 0
 	for _, c := range w.clients {
 		sent += c.sent
 	}
-	t.Logf("seed %d: %d commands in %v", *seed, sent, time.Since(start).Round(time.Millisecond))
+	t.Logf("seed %d: %d commands in %v", seed, sent, time.Since(start).Round(time.Millisecond))
 	if w.hasFinding() {
 		file, err := w.write()
 		log := w.proc.Log()
-		t.Fatalf("%s\nlog: %s%s\nseed %d; the log and the last commands are in %s %v", w.finding, reason(log), loopAt(log), *seed, file, err)
+		t.Fatalf("%s\nlog: %s%s\nseed %d; the log and the last commands are in %s %v", w.finding, reason(log), loopAt(log), seed, file, err)
 	}
 }
 

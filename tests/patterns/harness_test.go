@@ -41,7 +41,6 @@ var (
 	more     = flag.String("servers", "", "further servers to test: name=host:port,...")
 	realtime = flag.Bool("realtime", false, "leave Redis its real clock, and run the models on such clocks too")
 	steps    = flag.Int("steps", 2000, "how many calls the model of each area makes")
-	seed     = flag.Uint64("seed", 1, "of the models' random calls; 0: by the clock")
 )
 
 // servers is set once by TestMain, before any test runs.

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/scripts"
 )
 
@@ -41,10 +41,7 @@ func models(t *testing.T, setup func(m *modeler) (step func())) {
 }
 
 func newModeler(t *testing.T, c *caller) *modeler {
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := testseed.FirstOr(1)
 	t.Logf("-seed %d", first)
 	return &modeler{caller: c, rng: rand.New(rand.NewPCG(first, 7)), shas: map[string]string{}}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
 )
 
@@ -73,7 +74,7 @@ func TestEqualData(t *testing.T) {
 		known := func(args []string) bool {
 			return names[strings.ToLower(args[0])] && !(inbound && irreproducible.MatchString(strings.Join(args, " ")))
 		}
-		next := *seed
+		next := testseed.FirstOr(1)
 		t.Cleanup(func() { t.Log("last seed:", next) })
 		rounds := func(from, to *node, n int) {
 			inbound = to == own

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -35,7 +36,7 @@ func (n *node) awaitProgress() {
 func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old := startPeer(t, peer)
-		link, rng := startProxy(t, old.Addr), rand.New(rand.NewPCG(*seed, 0))
+		link, rng := startProxy(t, old.Addr), rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
 		own := startEvald(t, "--set", "replicaof="+hostPort(link.addr))
 		own.Want("READONLY...", "SET k v")
 		catchUp(old, own)

@@ -28,7 +28,6 @@ const _ = testtier.SlowPackage
 
 var (
 	long = flag.Bool("long", false, "run every test against every peer, with more rounds")
-	seed = flag.Uint64("seed", 1, "of the first round")
 
 	buildDir string
 	built    sync.Once

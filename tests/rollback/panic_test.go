@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
 )
 
@@ -13,7 +14,7 @@ var panicRounds = flag.Int("panic-rounds", 3000, "commands that TestPanickingCom
 // TestPanickingCommandsLeaveNoTrace runs random commands, each first with a bug before every one of its changes in turn. The keyspace
 // must be what it was each time.
 func TestPanickingCommandsLeaveNoTrace(t *testing.T) {
-	seed := firstSeed()
+	seed := testseed.FirstOr(1)
 	t.Logf("seed %d", seed)
 	for n := 0; n < *panicRounds && !t.Failed(); n += eraLen {
 		c := diff.NewCommands(seed + uint64(n))

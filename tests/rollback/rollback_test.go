@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
@@ -351,22 +351,11 @@ func (w *world) reopen() {
 
 const eraLen = 150 // rounds with the same beginnings
 
-var (
-	rounds = flag.Int("rounds", 2000, "scripts that TestFailedScriptsLeaveNoTrace runs")
-	seed   = flag.Uint64("seed", 1, "seed of the random commands and scripts; 0: by the clock")
-)
-
-// firstSeed returns the seed of the first era.
-func firstSeed() uint64 {
-	if *seed != 0 {
-		return *seed
-	}
-	return uint64(time.Now().UnixNano())
-}
+var rounds = flag.Int("rounds", 2000, "scripts that TestFailedScriptsLeaveNoTrace runs")
 
 func TestFailedScriptsLeaveNoTrace(t *testing.T) {
 	testtier.Slow(t)
-	seed := firstSeed()
+	seed := testseed.FirstOr(1)
 	t.Logf("%d rounds, seed %d", *rounds, seed)
 	w := newWorld(t)
 	bad := 0

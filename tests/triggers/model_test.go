@@ -1,7 +1,6 @@
 package triggers
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -15,8 +14,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var seeds = flag.Uint64("seeds", 2, "how many random workloads each test runs")
 
 // writes has the commands of each type. K is a key, F a field, V a value, N a small and P a large number.
 var writes = []string{
@@ -54,7 +51,7 @@ func randomWrite(rng *rand.Rand, family int) string {
 
 // eachSeed uses subtests, so that the server of a seed stops before the next one starts.
 func eachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
-	for seed := range testseed.Range(*seeds) {
+	for seed := range testseed.Range(uint64(2)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { f(t, seed) })
 	}
 }

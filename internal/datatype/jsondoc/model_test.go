@@ -1,7 +1,6 @@
 package jsondoc
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var seeds = flag.Int("seeds", 3, "how many sequences TestAgainstModel runs")
 
 // node is a value of the naive model.
 type node struct {
@@ -173,7 +170,7 @@ func (w *world) checkStructure() {
 
 func TestAgainstModel(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range testseed.Range(*seeds) {
+	for seed := range testseed.Range(3) {
 		w, g := newWorld(t), generator{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}
 		root := &node{text: "[]", children: []*node{{text: "[]"}, {text: "{}"}}}
 		w.want("OK", "JSON.SET", "k", "$", root.String())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -91,7 +92,7 @@ func TestCursorLimits(t *testing.T) {
 // Units that are rolled back, as for a retry, and commands that end at a yield point neither skip nor repeat a result.
 func TestCursorUnderRollbacks(t *testing.T) {
 	const n = 60
-	for seed := range uint64(30) {
+	for seed := range testseed.Range(uint64(30)) {
 		w, random := cursorWorld(t, n), rand.New(rand.NewPCG(seed, 7))
 		id, got := w.openCursor(), []string{"0", "1"}
 		read := func() reply.Value { return w.call("FT.CURSOR", "READ", "i", id, "COUNT", fmt.Sprint(1+random.IntN(9))) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"maps"
 	"math"
@@ -21,8 +20,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var seeds = flag.Int("seeds", 3, "runs of TestAgainstFullScan")
 
 // item is a document as ordinary commands read it.
 type item map[string]string
@@ -334,14 +331,14 @@ func TestAgainstFullScan(t *testing.T) {
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 0
 	byGraph := 0
-	for seed := range testseed.Range(*seeds) {
+	for seed := range testseed.Range(3) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			m := &model{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), keys: []int{6, 30, 600}[seed%3]}
 			m.run(t, []int{300, 150, 25}[seed%3])
 			byGraph += m.byGraph
 		})
 	}
-	if byGraph == 0 {
+	if byGraph == 0 && testseed.AtLeast(3) {
 		t.Error("no query has used a graph")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -26,8 +25,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/persistence"
 )
-
-var seeds = flag.Int("seeds", 2, "how many histories TestSimulate runs")
 
 // memory is a bucket that can be down, or lose its replies.
 type memory struct {
@@ -236,7 +233,7 @@ func (n *node) audit(c *Contents, r *rand.Rand) {
 
 func TestSimulate(t *testing.T) {
 	testtier.Slow(t)
-	for seed := range testseed.Range(uint64(*seeds)) {
+	for seed := range testseed.Range(uint64(2)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			n, r := newNode(t), rand.New(rand.NewPCG(seed, 1))
 			n.settle()

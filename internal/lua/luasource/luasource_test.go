@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 func flatten(files map[string]string, main, prelude string) (string, error) {
@@ -67,7 +69,7 @@ func TestIncludeErrors(t *testing.T) {
 
 // In a random graph of includes, each line of code says where it is from. The map must agree, also for a copy without comments.
 func TestOriginsOfRandomProjects(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(uint64(300)) {
 		rng, files := rand.New(rand.NewPCG(seed, 0)), map[string]string{}
 		for file := range 6 {
 			name := fmt.Sprintf("f%d.lua", file)

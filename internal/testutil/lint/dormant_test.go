@@ -175,10 +175,10 @@ func TestRecipesSelectTests(t *testing.T) {
 }
 
 func TestChecksTakeNewSeeds(t *testing.T) {
-	randomized := regexp.MustCompile(`\s-([a-z-]*(seeds?|rounds)|minutes|programs|reloads|histories|steps|commands|decisions) `)
+	randomized := regexp.MustCompile(`\s-(seeds?|[a-z-]*rounds|minutes|programs|histories|steps|commands|decisions) `)
 	for _, r := range recipes(t) {
-		if randomized.MatchString(r.text) && !strings.Contains(r.text, "-seed $(seed)") {
-			t.Errorf("make %s runs a randomized test without -seed $(seed) or -first-seed $(seed):\n%s", r.target, r.text)
+		if randomized.MatchString(r.text) && !strings.Contains(r.text, " -seed $(seed)") {
+			t.Errorf("make %s runs a randomized test without -seed $(seed):\n%s", r.target, r.text)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package pitr
 
 import (
-	"flag"
 	"math/rand/v2"
 	"testing"
 
@@ -10,13 +9,11 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 )
 
-var seeds = flag.Int("seeds", 50, "how many histories of moves TestCut runs")
-
 // TestCut moves a slot among three shards whose clocks differ, as package move does, and cuts around every step. The owner at
 // the cut must have the slot's data as the previous owner released it.
 func TestCut(t *testing.T) {
 	moved, rewound, completed := slots.Of(slots.Range{First: 0, Last: 0}), 0, 0
-	for seed := range testseed.Range(uint64(*seeds)) {
+	for seed := range testseed.Range(uint64(50)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		shards, skew := make([][]change, 3), make([]int64, 3)
 		whole := map[[2]int]bool{{0, 0}: true} // by shard and change: it has the slot's data
@@ -85,7 +82,7 @@ func TestCut(t *testing.T) {
 			}
 		}
 	}
-	if rewound == 0 || completed == 0 {
+	if (rewound == 0 || completed == 0) && testseed.AtLeast(50) {
 		t.Errorf("%d cuts went back, and %d completed a move", rewound, completed)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -61,7 +62,7 @@ func fewest(l *Layout, drain []int) (moved int) {
 
 // The plan is made again after every wave, of which random moves fail.
 func TestPlanProperties(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testseed.Range(uint64(60)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		l, drain := randomLayout(rng)
 		before := counts(l)

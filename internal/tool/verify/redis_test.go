@@ -40,7 +40,7 @@ func TestRedisAgainstRedis(t *testing.T) {
 			}
 			for _, spec := range commands.All() {
 				if name := spec.FullName(); spec.Do != nil && spec.Flags&(command.Write|command.ReadOnly) != 0 && spec.Flags&command.Internal == 0 &&
-					!called[name] && !strings.HasPrefix(name, "memory") {
+					!called[name] && !strings.HasPrefix(name, "memory") && testseed.AtLeast(8) {
 					t.Errorf("%s was never called", name)
 				}
 			}

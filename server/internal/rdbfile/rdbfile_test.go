@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence"
 )
 
@@ -41,7 +42,7 @@ func TestRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for seed := range uint64(12) {
+	for seed := range testseed.Range(uint64(12)) {
 		store, err := persistence.Open(persistence.Options{Dir: "d", FS: vfs.NewMem(), BallastBytes: -1})
 		must(err)
 		store.Notify(func() {})

@@ -8,7 +8,7 @@
 // session and pubsub promise, and that no acknowledged write is lost. After the faults, every node must serve again and all must have the
 // same data.
 //
-//	go test ./server/internal/simulation -run 'TestSimulate$' -args -first-seed 7 -seeds 1
+//	go test ./server/internal/simulation -run 'TestSimulate$' -args -seed 7 -seeds 1
 //
 // Go's scheduler and select are not seeded, so a seed does not always repeat its run. With four planted bugs, the seed that had found
 // each failed again in 3, 10, 17 and 20 of 20 runs. A failure therefore prints its history.

@@ -24,7 +24,6 @@ import (
 )
 
 var (
-	seeds       = flag.Int("seeds", 100, "how many seeds to simulate")
 	minutes     = flag.Int("minutes", 0, "if not 0, TestSimulate takes further seeds for so long")
 	historySize = flag.Int("history", 2000, "how many lines before a failure to print")
 )
@@ -386,7 +385,10 @@ func simulate(t *testing.T, only focus, more func(done int) bool) map[string]int
 	return reached
 }
 
-func upTo(count int) func(int) bool { return func(done int) bool { return done < count } }
+// upTo ends a simulation after count seeds, or as many as -seeds says.
+func upTo(count int) func(int) bool {
+	return func(done int) bool { return done < testseed.Count(count) }
+}
 
 func TestFewSeeds(t *testing.T) { simulate(t, focus{}, upTo(20)) }
 
@@ -404,14 +406,16 @@ func TestSimulateWithFocus(t *testing.T) {
 		"handover": {"subscriber waiter", plannedFailover.name},
 		"calm":     {"idle session", plannedFailover.name},
 	} {
-		t.Run(name, func(t *testing.T) { simulate(t, only, upTo(*seeds/4)) })
+		t.Run(name, func(t *testing.T) { simulate(t, only, upTo(25)) })
 	}
 }
 
 func TestSimulate(t *testing.T) {
 	testtier.Slow(t)
 	began := time.Now()
-	reached := simulate(t, focus{}, func(done int) bool { return done < *seeds || time.Since(began).Minutes() < float64(*minutes) })
+	reached := simulate(t, focus{}, func(done int) bool {
+		return done < testseed.Count(100) || time.Since(began).Minutes() < float64(*minutes)
+	})
 	for _, state := range slices.Sorted(maps.Keys(reached)) {
 		t.Logf("%8d %s", reached[state], state)
 	}
@@ -422,7 +426,7 @@ func TestSimulate(t *testing.T) {
 		rare = append(rare, f.name)
 	}
 	for _, state := range rare {
-		if reached[state] == 0 && *seeds >= 100 {
+		if reached[state] == 0 && testseed.AtLeast(100) {
 			t.Errorf("no seed has reached the state %q", state)
 		}
 	}

@@ -113,7 +113,7 @@ func (e *echo) step(t *testing.T, ev poll.Event, buf []byte) bool {
 
 // Every byte arrives once and in order, whatever the sizes of writes, reads and kernel buffers, and wherever a socket is released.
 func TestThreadsEcho(t *testing.T) {
-	for seed := testseed.First(); seed < testseed.First()+8; seed++ {
+	for seed := range testseed.Range(uint64(8)) {
 		rng, l := rand.New(rand.NewPCG(seed, 96)), newTestLoop(t, seed%2 == 0)
 		open := map[int]*echo{}
 		var clients sync.WaitGroup

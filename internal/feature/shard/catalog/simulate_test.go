@@ -3,7 +3,6 @@ package catalog
 import (
 	"bytes"
 	"encoding/gob"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -14,8 +13,6 @@ import (
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
-
-var seeds = flag.Int("seeds", 200, "how many simulations to run")
 
 type memory struct {
 	version Version
@@ -198,7 +195,7 @@ func (w *world) converge() error {
 }
 
 func simulate(bug string) error {
-	for seed := range testseed.Range(*seeds) {
+	for seed := range testseed.Range(200) {
 		w := newWorld(seed, 2, bug)
 		for range 500 {
 			w.step()
@@ -222,7 +219,7 @@ func TestSimulate(t *testing.T) {
 
 func TestSimulatePlantedBugs(t *testing.T) {
 	for _, bug := range []string{"stale update applied", "deleted rows kept", "sent before durable", "acknowledged before durable"} {
-		if simulate(bug) == nil {
+		if simulate(bug) == nil && testseed.AtLeast(200) {
 			t.Errorf("not caught: %s", bug)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/recovery"
 	"github.com/evald/evald/internal/feature/shard/topo"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -338,19 +339,19 @@ func TestSimulateLoss(t *testing.T) {
 		1350386264, // the newer of two started copies has the slower clock
 		1350400984, // a fragment brings back a key that is deleted in a backup, and present in an older copy
 	}
-	for i := range *seeds {
-		list = append(list, *firstSeed+i)
+	for seed := range testseed.Range(150) {
+		list = append(list, seed)
 	}
 	seen := map[string]int{}
 	for _, seed := range list {
 		if err := simulateLoss(seed, "", seen); err != nil {
-			t.Fatalf("-seed %d: %v", seed, err)
+			t.Fatalf("-seed %d -seeds 1: %v", seed, err)
 		}
 	}
 	t.Log(seen)
 	for _, want := range []string{"survivor owned", "survivor released", "survivor prepared", "survivor fragment", "diverged",
 		fmt.Sprint("action ", recovery.Assign), fmt.Sprint("action ", recovery.Rebuild), fmt.Sprint("action ", recovery.Remove)} {
-		if *seeds >= 100 && seen[want] == 0 {
+		if testseed.AtLeast(100) && seen[want] == 0 {
 			t.Errorf("no run had a case of %q", want)
 		}
 	}

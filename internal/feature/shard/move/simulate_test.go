@@ -5,7 +5,6 @@ package move
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -16,12 +15,8 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
-)
-
-var (
-	seeds     = flag.Int("seeds", 150, "how many simulations to run")
-	firstSeed = flag.Int("seed", 0, "the first of them")
 )
 
 const (
@@ -587,14 +582,14 @@ func (w *world) finish() {
 func TestSimulate(t *testing.T) {
 	testtier.Slow(t)
 	seen := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := range testseed.Range(150) {
 		if err := simulate(seed, "", seen).err; err != nil {
-			t.Fatalf("-seed %d: %v", seed, err)
+			t.Fatalf("-seed %d -seeds 1: %v", seed, err)
 		}
 	}
 	t.Log(seen)
 	for _, s := range []State{Queued, Connecting, Copying, Frozen, Released, Importing, InDoubt, Succeeded, Failed, Cancelled} {
-		if *seeds >= 100 && seen["crash while "+string(s)] == 0 {
+		if testseed.AtLeast(100) && seen["crash while "+string(s)] == 0 {
 			t.Errorf("no leader was lost in state %s", s)
 		}
 	}

@@ -9,11 +9,12 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 // Any order of delivery gives the true owners, also if the last release of every shard is lost.
 func TestMergeInAnyOrder(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range testseed.Range(uint64(50)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var now [4]Record
 		var sent []*Record
