@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
@@ -173,14 +173,14 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, id := t.Context(), name()
 		limit := SlidingLog{Limit: 100, Window: time.Hour}
-		p := newProxy(t, *server)
-		rdb := redis.NewClient(&redis.Options{Addr: p.addr, MaxRetries: 5, MinRetryBackoff: -1, MaxRetryBackoff: -1})
+		p := tcpproxy.Start(t, *server, tcpproxy.Options{})
+		rdb := redis.NewClient(&redis.Options{Addr: p.Addr, MaxRetries: 5, MinRetryBackoff: -1, MaxRetryBackoff: -1})
 		defer rdb.Close()
 		through := NewLimiter(New(rdb, c.opts))
 		if _, err := through.Allow(ctx, id, limit); err != nil { // loads it, and learns whether the server takes ids
 			t.Fatal(err)
 		}
-		p.dropReplies.Store(true)
+		p.CutReplies(0)
 		if _, err := through.Allow(ctx, id, limit); !errors.Is(err, ErrUnknownOutcome) {
 			t.Fatal(err)
 		}
@@ -193,48 +193,6 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 			t.Fatalf("%d units were charged by a call that was made once", 99-res.Remaining)
 		}
 	})
-}
-
-// proxy passes a connection on; with dropReplies it swallows replies and closes.
-type proxy struct {
-	addr        string
-	dropReplies atomic.Bool
-}
-
-func newProxy(t *testing.T, to string) *proxy {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	p := &proxy{addr: ln.Addr().String()}
-	go func() {
-		for {
-			in, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("tcp", to)
-			if err != nil {
-				in.Close()
-				continue
-			}
-			go func() { io.Copy(out, in); out.Close() }()
-			go func() {
-				defer in.Close()
-				defer out.Close()
-				buf := make([]byte, 64<<10)
-				for {
-					n, err := out.Read(buf)
-					if err != nil || p.dropReplies.Load() {
-						return
-					}
-					in.Write(buf[:n])
-				}
-			}()
-		}
-	}()
-	return p
 }
 
 func TestBadArgumentsReachTheCaller(t *testing.T) {

@@ -2,8 +2,6 @@ package app
 
 import (
 	"bytes"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,40 +12,19 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
 )
 
 // interpose returns the address of a proxy to addr. It calls meanwhile once, before it forwards the first request that contains word.
 func interpose(t *testing.T, addr, word string, meanwhile func()) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
 	meanwhile = sync.OnceFunc(meanwhile)
-	forward := func(client net.Conn) {
-		defer client.Close()
-		server, err := net.Dial("tcp", addr)
-		if err != nil {
-			return
+	return tcpproxy.Start(t, addr, tcpproxy.Options{BeforeRequest: func(chunk []byte) {
+		if bytes.Contains(chunk, []byte(word)) {
+			meanwhile()
 		}
-		defer server.Close()
-		go io.Copy(client, server)
-		for buf := make([]byte, 1<<20); err == nil; {
-			var n int
-			if n, err = client.Read(buf); bytes.Contains(buf[:n], []byte(word)) {
-				meanwhile()
-			}
-			server.Write(buf[:n])
-		}
-	}
-	go func() {
-		for client, err := ln.Accept(); err == nil; client, err = ln.Accept() {
-			go forward(client)
-		}
-	}()
-	return ln.Addr().String()
+	}}).Addr
 }
 
 func TestToolsDeleteOnlyTheirKeys(t *testing.T) {

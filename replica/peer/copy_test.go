@@ -59,19 +59,19 @@ func TestCopy(t *testing.T) {
 	b.Attach(b)
 	received := filepath.Join(b.opts.Dir, incoming, "store")
 	cable := newCable(t, a)
-	cable.budget.Store(8 << 20)
+	cable.PauseAfter(8 << 20)
 	b.Members([]cluster.Node{{ID: 1, Host: "127.0.0.1", Port: cable.port}})
 	fetched := make(chan error, 1)
 	go func() { fetched <- b.FetchCopy(1) }()
 	testwait.For(t, "a part of the third file", func() bool {
 		info, err := os.Stat(filepath.Join(received, "c"+partial))
-		return err == nil && info.Size() > 2<<20 && cable.spent.Load()
+		return err == nil && info.Size() > 2<<20 && cable.Paused()
 	})
 	b.Members(nil)
 	if err := <-fetched; err == nil {
 		t.Fatal("a copy without its last files counts as whole")
 	}
-	cable.pulled.Unlock()
+	cable.Resume()
 	if err := os.WriteFile(filepath.Join(a.store, "z"), nil, 0o600); err != nil { // the copy is older
 		t.Fatal(err)
 	}

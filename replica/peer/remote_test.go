@@ -184,14 +184,14 @@ func TestAbandonedWriteDoesNotArrive(t *testing.T) {
 		}
 		_, _ = io.WriteString(c, "first")
 		<-got
-		cable.pulled.Lock()
+		cable.Pause()
 		_, _ = io.WriteString(c, "late")
 		time.Sleep(testwait.Workload(100 * time.Millisecond)) // the client's timeout
 		if leaves {
 			c.(*stream).Abort()
 		}
 		time.Sleep(testwait.Workload(4*maxLateness + 2*c.(*stream).RoundTrip())) // the rest of the outage
-		cable.pulled.Unlock()
+		cable.Resume()
 		all := <-got
 		if want := map[bool]string{false: "late", true: ""}[leaves]; all != want {
 			t.Errorf("client leaves: %v; the server read %q, want %q", leaves, all, want)

@@ -3,60 +3,28 @@ package peer
 import (
 	"io"
 	"net"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
-// A cable forwards connections to a node's peer port until it is pulled. Then they stay open, and nothing passes.
+// A cable is a proxy to a node's peer port.
 type cable struct {
-	port   int // for clients, as the other node knows it
-	pulled sync.RWMutex
-	budget atomic.Int64 // if positive, the cable is pulled after so many bytes
-	spent  atomic.Bool  // that has happened
+	*tcpproxy.Proxy
+	port int // for clients, as the other node knows it
 }
 
 func newCable(t *testing.T, to *node) *cable {
-	c := &cable{port: freePort(t)}
-	l, err := net.Listen("tcp", address("127.0.0.1", c.port+PortOffset))
+	port := freePort(t)
+	l, err := net.Listen("tcp", address("127.0.0.1", port+PortOffset))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
-			if far, err := net.Dial("tcp", to.Transport.Addr()); err == nil {
-				go c.forward(near, far)
-				go c.forward(far, near)
-			}
-		}
-	}()
-	return c
-}
-
-func (c *cable) forward(to, from net.Conn) {
-	defer to.Close()
-	for buf := make([]byte, 64<<10); ; {
-		n, err := from.Read(buf)
-		if left := c.budget.Add(-int64(n)); left <= 0 && left+int64(n) > 0 {
-			c.pulled.Lock()
-			c.spent.Store(true)
-		}
-		read := time.Now()
-		c.pulled.RLock()
-		_, failed := to.Write(buf[:n])
-		c.pulled.RUnlock()
-		// After an outage, TCP repeats one packet first.
-		time.Sleep(testwait.Workload(min(time.Since(read)/8, 100*time.Millisecond)))
-		if err != nil || failed != nil {
-			return
-		}
-	}
+	return &cable{tcpproxy.Start(t, to.Transport.Addr(), tcpproxy.Options{Listener: l, Retransmit: true}), port}
 }
 
 // connected returns both ends of a connection between two nodes, which goes through a cable.
@@ -90,8 +58,8 @@ func TestSilenceEndsBothEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			near, far, cable := connected(t, dial)
-			cable.pulled.Lock()
-			defer cable.pulled.Unlock()
+			cable.Pause()
+			defer cable.Resume()
 			if _, err := near.Write([]byte("late")); err != nil {
 				t.Fatal(err)
 			}

@@ -11,14 +11,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -27,6 +25,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -160,50 +159,11 @@ func (w *watchers) survive(name string, fault func()) {
 	w.await()
 }
 
-// freezer is a proxy whose present connections can become silent, as when a machine is gone.
-type freezer struct{ generation atomic.Int64 }
-
-func (f *freezer) listen(t *testing.T, target string) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	pass := func(to, from net.Conn, generation int64) {
-		defer to.Close()
-		for buf := make([]byte, 4096); ; {
-			n, err := from.Read(buf)
-			if err != nil {
-				return
-			}
-			if f.generation.Load() == generation {
-				to.Write(buf[:n])
-			}
-		}
-	}
-	go func() {
-		for {
-			down, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			up, err := net.Dial("tcp", target)
-			if err != nil {
-				down.Close()
-				continue
-			}
-			go pass(up, down, f.generation.Load())
-			go pass(down, up, f.generation.Load())
-		}
-	}()
-	return ln.Addr().String()
-}
-
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	bin, programs := proctest.Build(t), watchPrograms(t)
 	t.Run("one server", func(t *testing.T) {
-		addr, dir, proxy := "127.0.0.1:"+proctest.FreePort(t), t.TempDir(), new(freezer)
+		addr, dir := "127.0.0.1:"+proctest.FreePort(t), t.TempDir()
 		start := func() *proctest.Process {
 			p, err := proctest.RunAt(bin, addr, "--dir", dir)
 			if err != nil {
@@ -212,8 +172,8 @@ func TestWatch(t *testing.T) {
 			t.Cleanup(p.Kill)
 			return p
 		}
-		p := start()
-		w := startWatchers(t, programs, "plain", proxy.listen(t, addr), []string{addr})
+		p, proxy := start(), tcpproxy.Start(t, addr, tcpproxy.Options{})
+		w := startWatchers(t, programs, "plain", proxy.Addr, []string{addr})
 		w.await()
 		w.mu.Lock()
 		for _, name := range []string{"go-error", "ts-error", "py0-error"} {
@@ -230,7 +190,7 @@ func TestWatch(t *testing.T) {
 		}
 		w.survive("CLIENT KILL", func() { proctest.Do(addr, "CLIENT", "KILL", "TYPE", "pubsub") })
 		w.survive("kill -9", func() { p.Kill(); start() })
-		w.survive("silence", func() { proxy.generation.Add(1) })
+		w.survive("silence", proxy.Silence)
 	})
 	for _, mode := range []string{"plain", "cluster"} {
 		t.Run("Raft group, "+mode, func(t *testing.T) {

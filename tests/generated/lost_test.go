@@ -3,14 +3,10 @@ package generated
 // This file calls every bundled write function, in every client, through a proxy that drops its first reply.
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"net"
 	"reflect"
 	"regexp"
 	"slices"
@@ -22,9 +18,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/client"
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
@@ -35,8 +31,8 @@ const unknownOutcome = "unknown outcome"
 
 var rejection = regexp.MustCompile(`^-(ERR Function not found|NOSCRIPT|NOCALLID)`)
 
-// lossyProxy prepares the data for a function's example before its first call, and closes the connection in place of the reply.
-type lossyProxy struct {
+// firstCalls prepares the data for a function's example before its first call, and has the proxy drop that call's reply.
+type firstCalls struct {
 	t         *testing.T
 	server    *redis.Client
 	functions map[string]scripts.Function // by name and by SHA1
@@ -45,43 +41,8 @@ type lossyProxy struct {
 	digests map[string][]any // of the data, after each answered call of a function
 }
 
-func (p *lossyProxy) listen() string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() { ln.Close() })
-	go func() {
-		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-			go p.serve(c)
-		}
-	}()
-	return ln.Addr().String()
-}
-
-func (p *lossyProxy) serve(down net.Conn) {
-	defer down.Close()
-	up, err := net.Dial("tcp", p.server.Options().Addr)
-	if err != nil {
-		return
-	}
-	defer up.Close()
-	requests := bufio.NewReader(down)
-	for request, err := reply.Read(requests); err == nil; request, err = reply.Read(requests) {
-		var words []string
-		for _, e := range request.Elems {
-			words = append(words, e.Text)
-		}
-		answer := p.forward(up, words)
-		if answer == nil {
-			return
-		}
-		down.Write(answer)
-	}
-}
-
-// forward returns the server's reply, or nil to drop it.
-func (p *lossyProxy) forward(up net.Conn, words []string) []byte {
+// exchange returns the server's reply, or nil to drop it.
+func (p *firstCalls) exchange(words []string, send func() []byte) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	name, _, _ := strings.Cut(words[min(1, len(words)-1)], "@")
@@ -94,16 +55,14 @@ func (p *lossyProxy) forward(up net.Conn, words []string) []byte {
 			p.server.Do(ctx, anys(setup)...)
 		}
 	}
-	var answer bytes.Buffer
-	up.Write(respclient.AppendCommand(nil, words...))
-	reply.Read(bufio.NewReader(io.TeeReader(up, &answer)))
-	if isCall && !rejection.Match(answer.Bytes()) {
+	answer := send()
+	if isCall && !rejection.Match(answer) {
 		p.digests[f.Name] = append(p.digests[f.Name], p.server.Do(ctx, "DEBUG", "DIGEST").Val())
 		if first {
 			return nil
 		}
 	}
-	return answer.Bytes()
+	return answer
 }
 
 // caller makes the calls against addr, and checks their results.
@@ -170,8 +129,8 @@ func TestLostReply(t *testing.T) {
 				continue // the packages add nothing to this case
 			}
 			t.Run(server+" "+name, func(t *testing.T) {
-				p := &lossyProxy{t: t, server: rdb, functions: functions, digests: map[string][]any{}}
-				call(t, calls, p.listen())
+				p := &firstCalls{t: t, server: rdb, functions: functions, digests: map[string][]any{}}
+				call(t, calls, tcpproxy.Start(t, addr, tcpproxy.Options{Exchange: p.exchange}).Addr)
 				p.mu.Lock()
 				defer p.mu.Unlock()
 				for _, c := range calls {

@@ -45,6 +45,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -188,54 +189,20 @@ func hangupServer(t *testing.T) string {
 // slowServer returns the address of a proxy that passes one FCALL every 8 ms, of all its connections together.
 func slowServer(t *testing.T, addr string) string {
 	turns := time.Tick(testwait.Workload(8 * time.Millisecond))
-	return lineProxy(t, addr, func(line []byte) {
+	return tcpproxy.Start(t, addr, tcpproxy.Options{ByLine: true, BeforeRequest: func(line []byte) {
 		if bytes.EqualFold(line, []byte("FCALL\r\n")) {
 			<-turns
 		}
-	})
+	}}).Addr
 }
 
 // rivalServer returns the address of a proxy whose clients lose the race to make a board.
 func rivalServer(t *testing.T, rdb *redis.Client) string {
-	return lineProxy(t, rdb.Options().Addr, func(line []byte) {
+	return tcpproxy.Start(t, rdb.Options().Addr, tcpproxy.Options{ByLine: true, BeforeRequest: func(line []byte) {
 		if bytes.HasPrefix(line, []byte("lb_create")) {
 			rdb.FCall(t.Context(), "lb_create", []string{"lb:{g}:raced", "lb:{g}:raced:info"}, "desc", "competition", "name", 100)
 		}
-	})
-}
-
-// lineProxy returns the address of a proxy that calls before with each line of a request.
-func lineProxy(t *testing.T, addr string, before func(line []byte)) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	ctx := t.Context()
-	forward := func(to, from net.Conn) {
-		defer to.Close()
-		for lines := bufio.NewReader(from); ctx.Err() == nil; {
-			line, err := lines.ReadBytes('\n')
-			if err != nil {
-				return
-			}
-			before(line)
-			to.Write(line)
-		}
-	}
-	go func() {
-		for {
-			in, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			if out, err := net.Dial("tcp", addr); err == nil {
-				go forward(out, in)
-				go func() { io.Copy(in, out); in.Close() }()
-			}
-		}
-	}()
-	return ln.Addr().String()
+	}}).Addr
 }
 
 // play is the state of one scenario.

@@ -2,80 +2,14 @@
 package migrate
 
 import (
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 )
-
-// relay passes connections on to a server. Once armed it lets so many bytes of replies through, then cuts the connection, or holds it.
-type relay struct {
-	addr  string
-	left  atomic.Int64  // bytes to go
-	hold  atomic.Bool   // hold the connection instead of cutting it
-	spent chan struct{} // gets an element whenever nothing is left
-}
-
-const unlimited = 1 << 60
-
-func newRelay(t testing.TB, server string) *relay {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	r := &relay{addr: ln.Addr().String(), spent: make(chan struct{}, 100)}
-	r.left.Store(unlimited)
-	go func() {
-		for {
-			client, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			go r.pass(client, server)
-		}
-	}()
-	return r
-}
-
-func (r *relay) pass(client net.Conn, server string) {
-	defer client.Close()
-	backend, err := net.Dial("tcp", server)
-	if err != nil {
-		return
-	}
-	defer backend.Close()
-	gone := make(chan struct{}) // the client has closed
-	go func() {
-		_, _ = io.Copy(backend, client)
-		close(gone)
-		backend.Close()
-	}()
-	buf := make([]byte, 4096)
-	for {
-		n, err := backend.Read(buf)
-		if err != nil {
-			return
-		}
-		left := r.left.Add(-int64(n))
-		if _, err := client.Write(buf[:max(0, min(n, n+int(left)))]); err != nil {
-			return
-		}
-		if left <= 0 {
-			r.spent <- struct{}{}
-			if r.hold.Load() {
-				<-gone
-			}
-			return
-		}
-	}
-}
 
 // many makes enough keys for several pages and saves of the state, in two databases.
 func many(s *server) {
@@ -101,19 +35,19 @@ func TestSourceDies(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.Addr)
+	proxy := tcpproxy.Start(t, redis.Addr, tcpproxy.Options{})
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
+	args := []string{"import", "--from", proxy.Addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
 
-	r.left.Store(10)
-	refused(t, bin, []string{r.addr, "nothing was written"}, args...)
+	proxy.CutReplies(10)
+	refused(t, bin, []string{proxy.Addr, "nothing was written"}, args...)
 	if _, err := os.Stat(state); err == nil {
 		t.Error("a state file of a copy that has not started")
 	}
 	before := -1
 	for range 2 {
-		r.left.Store(900_000)
-		refused(t, bin, []string{r.addr, "keys were written", "run the same command again to resume"}, args...)
+		proxy.CutReplies(900_000)
+		refused(t, bin, []string{proxy.Addr, "keys were written", "run the same command again to resume"}, args...)
 		if n := evald.keys(); n <= before {
 			t.Errorf("%d keys, then %d", before, n)
 		} else {
@@ -123,9 +57,9 @@ func TestSourceDies(t *testing.T) {
 	if before < 15_000 || before >= 50_000 {
 		t.Errorf("%d keys after two parts", before)
 	}
-	r.left.Store(unlimited)
+	proxy.Heal()
 	other := startEvald(t, bin)
-	refused(t, bin, []string{"belongs to another import"}, "import", "--from", r.addr, "--to", other.Addr, "--resume", state)
+	refused(t, bin, []string{"belongs to another import"}, "import", "--from", proxy.Addr, "--to", other.Addr, "--resume", state)
 	out := succeed(t, bin, args...)
 	if redis.Do("DEBUG DIGEST").Text != evald.Do("DEBUG DIGEST").Text {
 		t.Errorf("the copies differ: %d keys; %s", evald.keys(), out)
@@ -144,12 +78,11 @@ func TestKilled(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.Addr)
+	proxy := tcpproxy.Start(t, redis.Addr, tcpproxy.Options{})
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
+	args := []string{"import", "--from", proxy.Addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
 
-	r.hold.Store(true)
-	r.left.Store(2_000_000)
+	stalled := proxy.StallReplies(2_000_000)
 	cmd := proctest.Command(bin, args...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -157,7 +90,7 @@ func TestKilled(t *testing.T) {
 	ended := make(chan error)
 	go func() { ended <- cmd.Wait() }()
 	select {
-	case <-r.spent:
+	case <-stalled:
 	case err := <-ended:
 		t.Fatal("it ended before it could be killed: ", err)
 	}
@@ -171,7 +104,7 @@ func TestKilled(t *testing.T) {
 	if n := evald.keys(); n == 0 || n == 50_000 {
 		t.Fatalf("%d keys when killed", n)
 	}
-	r.left.Store(unlimited)
+	proxy.Heal()
 	out := succeed(t, bin, args...)
 	if redis.Do("DEBUG DIGEST").Text != evald.Do("DEBUG DIGEST").Text {
 		t.Errorf("the copies differ: %d keys; %s", evald.keys(), out)
@@ -187,11 +120,11 @@ func TestSourceRestarted(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.Addr)
+	proxy := tcpproxy.Start(t, redis.Addr, tcpproxy.Options{})
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
-	r.left.Store(900_000)
-	refused(t, bin, []string{r.addr}, args...)
+	args := []string{"import", "--from", proxy.Addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
+	proxy.CutReplies(900_000)
+	refused(t, bin, []string{proxy.Addr}, args...)
 	text, err := os.ReadFile(state)
 	if err != nil {
 		t.Fatal(err)
@@ -200,7 +133,7 @@ func TestSourceRestarted(t *testing.T) {
 	if err := os.WriteFile(state, []byte(strings.Replace(string(text), id, strings.Repeat("0", 40), 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r.left.Store(unlimited)
+	proxy.Heal()
 	out, errs, ok := run(t, bin, args...)
 	if !ok || !strings.Contains(errs, "has restarted") || !strings.HasPrefix(out, "50000 ") {
 		t.Errorf("%s%s", out, errs)
@@ -217,12 +150,12 @@ func TestTargetDies(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, evald.Addr)
+	proxy := tcpproxy.Start(t, evald.Addr, tcpproxy.Options{})
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", redis.Addr, "--to", r.addr, "--resume", state}
-	r.left.Store(100_000)
-	refused(t, bin, []string{r.addr, "at least "}, args...)
-	r.left.Store(unlimited)
+	args := []string{"import", "--from", redis.Addr, "--to", proxy.Addr, "--resume", state}
+	proxy.CutReplies(100_000)
+	refused(t, bin, []string{proxy.Addr, "at least "}, args...)
+	proxy.Heal()
 	succeed(t, bin, args...)
 	want := redis.Do("DEBUG DIGEST").Text
 	if evald.Do("DEBUG DIGEST").Text != want {
@@ -230,12 +163,12 @@ func TestTargetDies(t *testing.T) {
 	}
 
 	evald.Do("FLUSHALL")
-	evald.Do("CONFIG SET notify-keyspace-events Eg") // a reply per key, for the relay to count
+	evald.Do("CONFIG SET notify-keyspace-events Eg") // a reply per key, for the proxy to count
 	dump := redis.save()
-	r.left.Store(100_000)
-	refused(t, bin, []string{r.addr, "at least "}, "import", dump, "--to", r.addr)
-	r.left.Store(unlimited)
-	succeed(t, bin, "import", dump, "--to", r.addr, "--replace")
+	proxy.CutReplies(100_000)
+	refused(t, bin, []string{proxy.Addr, "at least "}, "import", dump, "--to", proxy.Addr)
+	proxy.Heal()
+	succeed(t, bin, "import", dump, "--to", proxy.Addr, "--replace")
 	if evald.Do("DEBUG DIGEST").Text != want {
 		t.Errorf("the file and the server differ: %d keys", evald.keys())
 	}

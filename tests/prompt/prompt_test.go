@@ -4,7 +4,6 @@ package prompt
 import (
 	"context"
 	"crypto/tls"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -22,6 +21,7 @@ import (
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -405,24 +405,8 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close() })
-	addr := evaldtest.Start(t).Addr()
-	go func() {
-		for {
-			front, err := l.Accept()
-			if err != nil {
-				return
-			}
-			back, err := net.Dial("tcp", addr)
-			if err != nil {
-				front.Close()
-				return
-			}
-			go func() { io.Copy(back, front); back.Close() }()
-			go func() { io.Copy(front, back); front.Close() }()
-		}
-	}()
-	x := open(t, l.Addr().String(), "--tls", "--cacert", authority.CA)
+	proxy := tcpproxy.Start(t, evaldtest.Start(t).Addr(), tcpproxy.Options{Listener: l})
+	x := open(t, proxy.Addr, "--tls", "--cacert", authority.CA)
 	x.line("client setname same", "OK")
 	for range 5 {
 		x.line("ping", "PONG")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
 )
@@ -121,8 +122,8 @@ func library(name, body string) string {
 func TestLateCommandsSeeExpiredKeys(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old, own := startPeer(t, peer), startEvald(t, "--in-memory")
-		link := startProxy(t, old.Addr)
-		own.replicaOf(link.addr)
+		link := tcpproxy.Start(t, old.Addr, tcpproxy.Options{})
+		own.replicaOf(link.Addr)
 		catchUp(old, own)
 		send := func(lines string) {
 			for line := range strings.SplitSeq(lines, ",") {
@@ -131,12 +132,12 @@ func TestLateCommandsSeeExpiredKeys(t *testing.T) {
 		}
 		send("SET counter 5 PX 600,HSET h a 5 b 5,HPEXPIRE h 600 FIELDS 1 a,SET gone 1 PX 600")
 		catchUp(old, own)
-		link.hold.Lock()
+		link.Pause()
 		send("INCR counter,PERSIST counter,SET lock me PX 200,PEXPIRE lock 300,GETEX lock PX 200,PERSIST lock," +
 			"MSETEX 1 m 1 PX 200,INCREX m PX 200,PERSIST m,HINCRBY h a 1,HPEXPIRE h 200 FIELDS 1 b,HSETEX h PX 200 FIELDS 1 c 1," +
 			"HPERSIST h FIELDS 3 a b c,HEXPIREAT h 33177117421000 FIELDS 1 c")
 		proctest.Await(t, "readers miss the expired key", func() bool { return own.Try("EXISTS gone counter") == "0" })
-		link.hold.Unlock()
+		link.Resume()
 		verify(old, own)
 		own.Want(old.Try("MGET counter lock"), "MGET counter lock")
 	}, redistest.Redis88, redistest.Valkey91)

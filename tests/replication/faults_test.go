@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
@@ -36,8 +37,8 @@ func (n *node) awaitProgress() {
 func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old := startPeer(t, peer)
-		link, rng := startProxy(t, old.Addr), rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
-		own := startEvald(t, "--set", "replicaof="+hostPort(link.addr))
+		link, rng := tcpproxy.Start(t, old.Addr, tcpproxy.Options{}), rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
+		own := startEvald(t, "--set", "replicaof="+hostPort(link.Addr))
 		own.Want("READONLY...", "SET k v")
 		catchUp(old, own)
 		old.Do("SELECT 3") // a resumed stream repeats no SELECT
@@ -47,10 +48,10 @@ func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 		old.Do("INCR n")
 		old.Do("SELECT 0")
 		stop := count(t, old)
-		for i := range int64(scale(20, 200)) {
+		for i := range scale(20, 200) {
 			own.awaitProgress()
-			link.cutAfter.Store(1 + rng.Int64N(200))
-			proctest.Await(t, "the cut", func() bool { return link.cuts.Load() > i })
+			link.CutRepliesOnce(1 + rng.Int64N(200))
+			proctest.Await(t, "the cut", func() bool { return link.Cuts() > i })
 			proctest.Await(t, "the link", func() bool { return old.Try("INCR n") != "" && old.Try("WAIT 1 100") == "1" })
 			if i%10 == 0 {
 				own.restart()
@@ -144,14 +145,14 @@ func TestLostCutoverMessages(t *testing.T) {
 				if direction == "back" {
 					from, to = to, from
 				}
-				path := startProxy(t, to.Addr)
-				to.Do("CONFIG SET replica-announce-port", portOf(path.addr))
+				path := tcpproxy.Start(t, to.Addr, tcpproxy.Options{})
+				to.Do("CONFIG SET replica-announce-port", portOf(path.Addr))
 				mustMigrate(t, from.Addr, to.Addr)
 				from.awaitInfo("slave0", "online")
 				stop := count(t, from, to)
-				path.lose.Store(lost)
-				from.Do("FAILOVER TO " + hostPort(path.addr))
-				proctest.Await(t, "the loss", func() bool { return path.cuts.Load() > 0 })
+				path.CutAt(lost)
+				from.Do("FAILOVER TO " + hostPort(path.Addr))
+				proctest.Await(t, "the loss", func() bool { return path.Cuts() > 0 })
 				if from != own { // Redis would try again for ever
 					from.Try("FAILOVER ABORT")
 				}
@@ -165,7 +166,7 @@ func TestLostCutoverMessages(t *testing.T) {
 						own.restart()
 					}
 				}
-				path.lose.Store("")
+				path.Heal()
 				mustMigrate(t, from.Addr, to.Addr, "--cutover")
 				to.Want(total, "INCRBY a 0")
 				from.Want("READONLY...", "INCR a")

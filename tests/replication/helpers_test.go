@@ -2,7 +2,6 @@
 package replication
 
 import (
-	"bytes"
 	"context"
 	"flag"
 	"io"
@@ -174,16 +173,6 @@ func mustMigrate(t *testing.T, from, to string, flags ...string) string {
 	return out
 }
 
-// proxy forwards connections, and injects faults.
-type proxy struct {
-	addr     string
-	target   atomic.Value // address
-	cutAfter atomic.Int64 // if positive: bytes from the target after which the connection is cut
-	lose     atomic.Value // text: a message with it is lost, and its connection cut
-	cuts     atomic.Int64
-	hold     sync.RWMutex // nothing passes while it is locked
-}
-
 func listen(t *testing.T, serve func(net.Conn)) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
@@ -194,44 +183,6 @@ func listen(t *testing.T, serve func(net.Conn)) string {
 		}
 	}()
 	return ln.Addr().String()
-}
-
-func startProxy(t *testing.T, target string) *proxy {
-	p := new(proxy)
-	p.target.Store(target)
-	p.lose.Store("")
-	p.addr = listen(t, func(client net.Conn) {
-		if server, err := net.Dial("tcp", p.target.Load().(string)); err == nil {
-			go p.copy(server, client, new(atomic.Int64))
-			p.copy(client, server, &p.cutAfter)
-		}
-	})
-	return p
-}
-
-func (p *proxy) copy(to, from net.Conn, budget *atomic.Int64) {
-	defer to.Close()
-	defer from.Close()
-	for buf := make([]byte, 32<<10); ; {
-		n, err := from.Read(buf)
-		cut := false
-		if left := budget.Load(); left > 0 {
-			n = min(n, int(left))
-			cut = budget.Add(int64(-n)) == 0
-		}
-		if text := p.lose.Load().(string); text != "" && bytes.Contains(buf[:n], []byte(text)) {
-			n, cut = 0, true
-		}
-		p.hold.RLock()
-		to.Write(buf[:n])
-		p.hold.RUnlock()
-		if cut {
-			p.cuts.Add(1)
-		}
-		if cut || err != nil {
-			return
-		}
-	}
 }
 
 // repeat calls step every interval until the returned function is called.

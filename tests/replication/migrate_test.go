@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/testutil/tcpproxy"
 )
 
 // TestGuide runs the steps of docs/operate/migrate.md while a client writes. A comment quotes a part of its command's output.
@@ -136,15 +137,15 @@ func TestBullMQ(t *testing.T) {
 			t.Skip("needs BullMQ from npm: make replication")
 		}
 		old, own := startPeer(t, peer), startEvald(t)
-		name := startProxy(t, old.Addr)
-		cmd := proctest.Command("node", "../clients/migrate.mjs", portOf(name.addr))
+		name := tcpproxy.Start(t, old.Addr, tcpproxy.Options{})
+		cmd := proctest.Command("node", "../clients/migrate.mjs", portOf(name.Addr))
 		cmd.Stderr = os.Stderr
 		in, _ := cmd.StdinPipe()
 		out, _ := cmd.StdoutPipe()
 		check(t, cmd.Start())
 		defer cmd.Process.Kill()
 		work := func(n *node) {
-			name.target.Store(n.Addr)
+			name.SetTarget(n.Addr)
 			completed := func() int { return n.Int("ZCARD bull:jobs:completed") }
 			goal := completed() + 1000
 			proctest.Await(t, "completed jobs", func() bool { return completed() >= goal })

@@ -244,6 +244,7 @@ func rooms() []room {
 		{"internal/testutil/netlab", []string{"golang.org/x/net/dns/dnsmessage", "golang.org/x/sys/unix"}},
 		{"internal/testutil/measure", []string{"internal/testutil/proctest", "internal/testutil/redistest", "internal/wire/reply",
 			"golang.org/x/sys/unix"}},
+		{"internal/testutil/tcpproxy", []string{"client/respclient", "internal/testutil/testwait", "internal/wire/reply"}},
 		{"internal/testutil/testtier", nil},
 		{"internal/testutil/testwait", nil},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest", "internal/testutil/testwait"}},
