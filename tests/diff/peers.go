@@ -43,6 +43,8 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return false // it does not cap the count, checks the time before the key, and takes some negative offsets
 	case peer.Valkey && slices.Contains(args, " 1"), has("LREM") && has("-9223372036854775808"): // they refuse these
 		return false
+	case peer.Valkey && has("ZADD") && has("-0") && slices.ContainsFunc(args, func(a string) bool { return len(a) > 64 }):
+		return false // it creates a skip list at once, which keeps the sign of zero. Redis and evald begin with a listpack, which does not
 	case has("INCREX", "MSETEX") && shortTTL.MatchString(line): // could expire between the two servers
 		return false
 	case has("MSETEX") && !peer.Valkey && pastDeadline.MatchString(line): // Redis keeps the keys until its timer finds them
