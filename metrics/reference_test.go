@@ -119,7 +119,8 @@ func TestReferencePage(t *testing.T) {
 	}
 	page := referenceIntro
 	for i, to := range list {
-		page += "\n" + strings.TrimSpace("## "+to.title+"\n\n"+to.note) + "\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n" + rows[i]
+		page += "\n" + strings.TrimSpace("## "+to.title+"\n\n"+to.note)
+		page += "\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n" + rows[i]
 	}
 	docpage.Check(t, "../docs/reference/metrics.md", strings.ReplaceAll(page, "~", "`"), *write)
 }

@@ -20,8 +20,8 @@ import (
 var replyingCode = regexp.MustCompile(`^(server|command|scripting|engine|persistence|replica|cluster|internal/(feature|datatype|lua))/`)
 
 // notErrorCodes are the first words of texts that look like an error reply, but are none.
-const notErrorCodes = `CONTINUE DEBUG ENCRYPTED EXEC EXPERIMENTAL FAILOVER FLUSHALL FULLRESYNC JSON KEYS KILL KNN LAG METRICS PRIVATE RDB RDMA
-RESTORE RSS SAMPLE SCAN SORT START STS SUN TLS UPDATE WAL`
+const notErrorCodes = `CONTINUE DEBUG ENCRYPTED EXEC EXPERIMENTAL FAILOVER FLUSHALL FULLRESYNC JSON KEYS KILL KNN LAG METRICS PRIVATE
+RDB RDMA RESTORE RSS SAMPLE SCAN SORT START STS SUN TLS UPDATE WAL`
 
 func TestErrorCodesAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/errors.md")
