@@ -258,10 +258,10 @@ func (db *DB) swapBlock(e, c entry) {
 // resize gives e's value the given kind and vlen bytes, and keeps the first keep bytes. e must come from
 // change. The returned entry may be another block.
 func (db *DB) resize(e entry, kind Kind, vlen, keep int) entry {
-	off := entryValueOffset(e)
-	db.ks.unit.bytes += max(0, vlen-len(entryValue(e)))
+	off, grown := entryValueOffset(e), vlen-len(entryValue(e))
+	db.ks.unit.bytes += max(0, grown)
 	size := off + vlen + kind.trailer()
-	if entrySize(e) == blockSize(size) && entryKind(e).trailer() == kind.trailer() {
+	if entryKind(e).trailer() == kind.trailer() && (grown == 0 || blockSize(size-grown) == blockSize(size)) {
 		setEntryKind(e, kind)
 		*word(e, 8) = uint32(vlen)
 		return e

@@ -271,7 +271,10 @@ func (ks *Keyspace) ExpireDue(max int) int {
 func (ks *Keyspace) NextExpire() int64 {
 	next := ks.hashes.next()
 	for _, db := range ks.dbs {
-		if _, when := db.ttl.first(); when != 0 && (next == 0 || when < next) {
+		if db.ttl.items.Len()+db.timedHashes.items.Len() == 0 { // the loop asks twice in each iteration, and most databases are empty
+			continue
+		}
+		if when := db.ttl.next(); when != 0 && (next == 0 || when < next) {
 			next = when
 		}
 		if when := db.timedHashes.next(); when != 0 && (next == 0 || when < next) {

@@ -128,8 +128,11 @@ func (ks *Keyspace) Begin(undo bool) {
 	if ks.takenUs != 0 {
 		ks.leaveTakenInstant()
 	}
-	ks.unit = unit{active: true, applied: ks.Following, undo: undo, undone: undo, first: ks.turn.touches.Len(), arena: len(ks.turn.arena),
-		events: len(ks.events.list), dirty: ks.stats.Dirty, objects: ks.objects.used, saw: ks.SettingsTurn()}
+	u := &ks.unit
+	*u = unit{} // a literal with the fields would be built on the stack and then copied
+	u.active, u.applied, u.undo, u.undone = true, ks.Following, undo, undo
+	u.first, u.arena, u.events = ks.turn.touches.Len(), len(ks.turn.arena), len(ks.events.list)
+	u.dirty, u.objects, u.saw = ks.stats.Dirty, ks.objects.used, ks.SettingsTurn()
 }
 
 // InUnit reports whether a unit is running.

@@ -176,9 +176,9 @@ func (s *Server) encodeTurn() bool {
 // turnLimit bounds the size of a batch. A turn that has reached it is committed before the next command runs.
 const turnLimit = 4 << 20
 
-// commitIfLarge commits a turn that has reached turnLimit, and reports whether it did.
-func (s *Server) commitIfLarge() bool {
-	if s.ks.TurnBytes() <= turnLimit || s.env.Loading || s.freezer.active() {
+// commitLargeTurn commits a turn that has passed turnLimit, and reports whether it did.
+func (s *Server) commitLargeTurn() bool {
+	if s.env.Loading || s.freezer.active() {
 		return false
 	}
 	if !s.queueIsJammed() {

@@ -35,7 +35,12 @@ func (m *memoryUse) sizeStore() {
 func (m *memoryUse) evict() bool {
 	limit := int64(m.config.MaxMemory)
 	m.indexWork = m.pendingIndexWork()
-	reserve := m.reserveForIndexes()
+	var reserve int64
+	if m.indexWork.Reserved == 0 {
+		m.dataCeiling = 0
+	} else {
+		reserve = m.reserveForIndexes()
+	}
 	full := limit != 0 && m.used() > limit-reserve
 	if !full && !m.triggers.LettersUnchecked() || m.env.Loading || m.ks.InUnit() || m.paused.until != 0 || !m.member.leads ||
 		m.ks.Linked() {
@@ -61,12 +66,7 @@ func (m *memoryUse) evict() bool {
 // reserveForIndexes returns by how many bytes index builds lower maxmemory at present. Their need is an estimate, and an evicted key
 // does not come back. So eviction only keeps the data from growing while the estimate does not fit: it frees no more than writes add.
 func (m *memoryUse) reserveForIndexes() int64 {
-	need := m.indexWork.Reserved
-	if need == 0 {
-		m.dataCeiling = 0
-		return 0
-	}
-	room := m.indexRoom()
+	need, room := m.indexWork.Reserved, m.indexRoom()
 	free := room.Limit - room.Used
 	if need <= free || m.policy == engine.NoEviction {
 		m.dataCeiling = 0

@@ -69,7 +69,7 @@ func (s *Server) process(c *conn) {
 			prefetched = prefetch(c)
 		}
 		s.execute(c, args)
-		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(&s.sched)) && c.in.Pending() > 0 {
+		if s.busy.depth == 0 && (s.ks.TurnBytes() > turnLimit && s.commitLargeTurn() || used.up(&s.sched)) && c.in.Pending() > 0 {
 			s.clients.resumeLater(c) // after other clients
 			s.delays.park(c, delay.Loop)
 			c.flags |= isSlow
@@ -189,6 +189,9 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 // refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
 func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	err := command.Check(x)
+	if err == nil && c.request == nil {
+		return false
+	}
 	if s.env.Loading && (err == errPark || err == errConfirm || err == errStamp || err == errClusterDown) {
 		err = command.ErrLoading // no command resumes during a load, however long that takes
 	}
@@ -257,7 +260,9 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 	if s.ks.Watched {
 		s.callbacks.fire(c, x.Spec, db)
 	}
-	s.disk.admit(c, spec, db)
+	if s.ks.UnitBytes() > 0 {
+		s.disk.admit(c, spec, db)
+	}
 	s.prepareRows(spec)
 	s.endUnit(c, from)
 	if s.member.store != nil {
