@@ -1,8 +1,11 @@
 package benchmarks
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,35 +23,56 @@ func instructions(t *testing.T) {
 			if !measure.Selected(workload, c) {
 				continue
 			}
-			var hottest []string
+			var perRequest []map[string]float64 // of each program, by function
 			results := single(measure.Programs("previous"), func(program string) []float64 {
 				p := measure.Find(t, program) // the difference of two runs leaves out the start and the shutdown
 				long, short := countInstructions(t, p, c, workload, many), countInstructions(t, p, c, workload, few)
-				if long.total <= short.total {
-					t.Fatalf("%s, %v, %s: the shorter run took more instructions, most of them in %s", workload, c, program, short.hottest)
+				added, total := subtract(long, short), 0.0
+				for function := range added {
+					added[function] /= float64(many - few)
+					total += added[function]
 				}
-				hottest = append(hottest, long.hottest)
-				return []float64{(long.total - short.total) / float64(many-few)}
+				if total <= 0 {
+					t.Fatalf("%s, %v, %s: the shorter run took more instructions, in %s", workload, c, program, largest(subtract(short, long)))
+				}
+				perRequest = append(perRequest, added)
+				return []float64{total}
 			})
 			table.Row(results, workload, c)
 			for i, r := range results {
 				if results[0][0].Median() > 1.03*r[0].Median() {
-					t.Errorf("%s, %v: over 3%% more instructions than %s; most are in %s", workload, c, names[i], hottest[0])
+					t.Errorf("%s, %v: over 3%% more instructions than %s; a request takes more in %s", workload, c, names[i],
+						largest(subtract(perRequest[0], perRequest[i])))
 				}
 			}
 		}
 	}
 }
 
-type instructionCount struct {
-	total   float64
-	hottest string // the function with the most
+// subtract returns the counts of a less those of b, for the functions of both.
+func subtract(a, b map[string]float64) map[string]float64 {
+	difference := maps.Clone(a)
+	for function, n := range b {
+		difference[function] -= n
+	}
+	return difference
 }
 
-// countInstructions covers a server from its start to its end. The garbage collector is off, because the number of its cycles would vary.
+// largest lists the functions with the highest counts. The compiler's inlining can move a count between a function and its caller.
+func largest(counts map[string]float64) string {
+	functions := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Compare(counts[b], counts[a]) })
+	var list strings.Builder
+	for _, function := range functions[:min(10, len(functions))] {
+		fmt.Fprintf(&list, "\n%+8.0f %s", counts[function], function)
+	}
+	return list.String()
+}
+
+// countInstructions returns the count of each function, from a server's start to its end. The garbage collector is off, because the
+// number of its cycles would vary.
 // Valgrind runs one thread at a time. Without fair scheduling, a thread that spins in Go's runtime can starve the one that it waits for,
 // and add billions of instructions.
-func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) (count instructionCount) {
+func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) map[string]float64 {
 	addr, dir := proctest.FreeAddr(t), t.TempDir()
 	stop := launch(t, addr, "env", append([]string{"GOGC=off", "GODEBUG=asyncpreemptoff=1", "valgrind", "-q", "--tool=cachegrind",
 		"--fair-sched=try", "--cache-sim=no", "--cachegrind-out-file=" + dir + "/counts",
@@ -63,11 +87,8 @@ func countInstructions(t *testing.T, p measure.Program, c measure.Config, worklo
 		if name, ok := strings.CutPrefix(line, "fn="); ok {
 			function = strings.TrimSpace(name)
 		} else if _, err := fmt.Sscan(line, &number, &n); err == nil { // a line of source, and its instructions
-			count.total += n
-			if byFunction[function] += n; byFunction[function] > byFunction[count.hottest] {
-				count.hottest = function
-			}
+			byFunction[function] += n
 		}
 	}
-	return count
+	return byFunction
 }
