@@ -141,8 +141,10 @@ func (db *DB) Restore(key []byte, v rdb.Value) {
 		if inOrder && z.storeSmall(len(v.Members), func(i int) ([]byte, float64) { return v.Members[i].Name, v.Members[i].Score }) {
 			return
 		}
+		outgrows := slices.ContainsFunc(v.Members, func(m rdb.Member) bool { return !z.StaysSmall(len(v.Members), len(m.Name)) })
 		for _, m := range v.Members {
-			z.Set(m.Name, m.Score)
+			old, existed := z.Score(m.Name)
+			z.put(m.Name, m.Score, old, existed, outgrows)
 		}
 	case rdb.Hash:
 		h := Hash{absent}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -79,6 +81,29 @@ func TestStoreEqualsAdding(t *testing.T) {
 		ks.EncodeTurn(nil)
 		if errs := ks.Check(); errs != nil {
 			t.Fatalf("round %d: %v", round, errs)
+		}
+	}
+}
+
+// Only the small encoding drops the sign of a zero score. The member that rules it out may come last in the payload.
+func TestRestoreKeepsTheSignOfZero(t *testing.T) {
+	for _, longest := range []int{64, 65, 5000} {
+		for _, format := range []byte{0, storeformat.V9} {
+			ks := New(Options{Databases: 1, Random: rand.New(rand.NewPCG(1, 2)).Uint64})
+			ks.MaxFormat = format
+			ks.Begin(true)
+			v := rdb.Value{Kind: rdb.ZSet}
+			for _, name := range []string{"z", "y", strings.Repeat("a", longest)} {
+				v.Members = append(v.Members, rdb.Member{Name: []byte(name), Score: math.Copysign(0, -1)})
+			}
+			ks.DB(0).Restore([]byte("k"), v)
+			z, _ := ks.DB(0).ZSet([]byte("k"))
+			for _, m := range v.Members {
+				if score, ok := z.Score(m.Name); !ok || math.Signbit(score) != (longest > 64) {
+					t.Errorf("format %d, longest member of %d bytes: %.1s has the score %v", format, longest, m.Name, score)
+				}
+			}
+			ks.End()
 		}
 	}
 }

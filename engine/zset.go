@@ -67,6 +67,11 @@ func (z *ZSet) Set(member []byte, score float64) (old float64, existed bool) {
 
 // Put is Set for a caller that already knows the member's present score.
 func (z *ZSet) Put(member []byte, score, old float64, existed bool) {
+	z.put(member, score, old, existed, false)
+}
+
+// put keeps the sign of a zero score if the set has outgrown the small encoding, or if the caller knows that it will.
+func (z *ZSet) put(member []byte, score, old float64, existed, willOutgrow bool) {
 	if math.IsNaN(score) {
 		panic("engine: a sorted set's score is NaN")
 	}
@@ -77,7 +82,7 @@ func (z *ZSet) Put(member []byte, score, old float64, existed bool) {
 		ks, n := z.db.ks, z.Len()+1
 		outgrown := z.outgrown() || !existed && !z.StaysSmall(n, len(member))
 		if existed || !outgrown || ks.fitsMedium(n, ks.Limits.ZSetMaxListpackEntries, z.size()+len(member)+compact.MaxOverhead) {
-			if score == 0 && !outgrown {
+			if score == 0 && !outgrown && !willOutgrow {
 				score = 0 // the small encoding of Redis keeps no sign of zero
 			}
 			z.setCompact(member, score, existed, outgrown)
