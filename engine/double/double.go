@@ -63,8 +63,7 @@ func appendDecimals(dst []byte, f float64) []byte {
 	return dst
 }
 
-// appendShortest prints the shortest digits that read back as f. It prints them in full if that adds fewer
-// than 7 zeros. Otherwise it uses an exponent without padding, as in "1e+20" and "1.5e-7".
+// appendShortest prints the shortest digits that read back as f.
 func appendShortest(dst []byte, f float64) []byte {
 	var buf [32]byte
 	b := strconv.AppendFloat(buf[:0], f, 'e', -1, 64)
@@ -76,7 +75,12 @@ func appendShortest(dst []byte, f float64) []byte {
 		e--
 	}
 	exp, _ := strconv.Atoi(string(b[e+1:]))
-	digits := append(b[:1], b[min(2, e):e]...)
+	return appendDigits(dst, append(b[:1], b[min(2, e):e]...), exp)
+}
+
+// appendDigits prints digits, of which the first stands for 10^exp. It prints them in full if that adds fewer
+// than 7 zeros. Otherwise it uses an exponent without padding, as in "1e+20" and "1.5e-7".
+func appendDigits(dst, digits []byte, exp int) []byte {
 	n := len(digits)
 	k := exp - n + 1
 	abs := max(exp, -exp)

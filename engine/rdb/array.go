@@ -65,7 +65,7 @@ func (r *decoder) arrayElement() []byte {
 	case arrayInteger:
 		return r.int(int64(r.uint64()))
 	case arrayFloat:
-		text := double.Append(nil, math.Float64frombits(r.uint64()))
+		text := double.AppendGrisu(nil, math.Float64frombits(r.uint64())) // Redis has checked that this gives the text back
 		if len(bytes.Trim(text, "-0123456789")) == 0 {
 			text = append(text, ".0"...)
 		}

@@ -115,6 +115,7 @@ func arrayFractions(t *testing.T, theirs, ours conn) {
 	for i := range values {
 		values[i] = strconv.FormatFloat(r.NormFloat64()*math.Pow10(r.IntN(30)-9), 'f', max(-1, r.IntN(24)-6), 64)
 	}
+	values[0] = "-1.8282029138566669" // Redis prints this, although 16 digits give the same double
 	theirs.Try("ARSET a 0", values...)
 	ours.Want("OK", "RESTORE a 0", theirs.Try("DUMP a"))
 	ours.Send("ARLASTITEMS a", strconv.Itoa(len(values)))
