@@ -54,7 +54,7 @@ type core struct {
 	transferring transferState
 	spares       []uint64         // see spare.go
 	heard        map[uint64]int64 // when a message of a node came last
-	pulses       map[uint64]int64 // when its process gave another sign of life
+	pulses       map[uint64]pulse // the last other sign of life of its process
 	news         news
 
 	placement  placement
@@ -91,7 +91,7 @@ type config struct {
 
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
-		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
+		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]pulse{}, renewed: true,
 		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}}
 	c.timing = timing{configured: o.timeout, timeout: max(o.timeout, minElectionTimeout), roundTrips: map[uint64]time.Duration{}}
 	c.placement = placement{priority: defaultPriority, noVote: o.noVote, willing: o.now + int64(steadyTime), distrust: map[uint64]distrust{}}
@@ -220,8 +220,13 @@ func (c *core) stand(m *raftpb.Message) {
 	}
 }
 
-// pulse says that the process of a node is alive. Followers hear nothing else of each other.
-func (c *core) pulse(now int64, id uint64) { c.now, c.pulses[id] = now, now }
+// A pulse says that the process of a node is alive. Followers hear nothing else of each other. The transport polls for pulses, so it may
+// report one half an election timeout after it arrived: that long after the node has died.
+type pulse struct{ arrived, reported int64 }
+
+func (c *core) pulse(now int64, id uint64, age time.Duration) {
+	c.now, c.pulses[id] = now, pulse{arrived: max(now-int64(age), c.pulses[id].arrived), reported: now}
+}
 
 // unreachable says that messages to a node were lost.
 func (c *core) unreachable(id uint64) { c.raw.ReportUnreachable(id) }

@@ -365,9 +365,12 @@ func (n *Node) Lost(id uint64) {
 }
 
 // Heard says that another node is alive.
-func (n *Node) Heard(id uint64) {
+func (n *Node) Heard(id uint64) { n.HeardAgo(id, 0) }
+
+// HeardAgo says that another node was alive a moment ago.
+func (n *Node) HeardAgo(id uint64, age time.Duration) {
 	n.lock()
-	n.core.pulse(n.now(), id)
+	n.core.pulse(n.now(), id, age)
 	n.unlock()
 }
 

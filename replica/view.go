@@ -39,7 +39,7 @@ func (c *core) silence(id uint64) time.Duration {
 
 // hears reports whether a node is alive.
 func (c *core) hears(id uint64) bool {
-	last := max(c.heard[id], c.pulses[id])
+	last := max(c.heard[id], c.pulses[id].reported)
 	return id == c.id || last != 0 && c.now-last < int64(c.aliveTime(id))
 }
 
@@ -126,7 +126,7 @@ func (c *core) view(start time.Time) *cluster.View {
 			node.DiskFull = c.state == raft.StateLeader && c.space.reports[n.ID].low
 			node.Lag, node.RoundTrip = c.silence(n.ID), c.timing.roundTrips[n.ID].Truncate(time.Millisecond)
 			if n.ID != c.leader { // a leader that does not lead any more may be alive
-				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID]))
+				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID].arrived))
 			}
 			node.Lag = node.Lag.Truncate(2 * tickEvery)
 			if c.state == raft.StateLeader {

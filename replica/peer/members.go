@@ -109,8 +109,14 @@ type linkedReplica interface {
 	RoundTrip(node uint64, d time.Duration)
 }
 
-// heard tells the replica that a node is alive. roundTrip is 0 if it is not known.
-func (t *Transport) heard(node uint64, roundTrip time.Duration) {
+// A timedReplica is a Replica that needs to know since when a node has been silent.
+type timedReplica interface {
+	// HeardAgo is called in place of Heard.
+	HeardAgo(node uint64, age time.Duration)
+}
+
+// heard tells the replica that a node was alive age ago. roundTrip is 0 if it is not known.
+func (t *Transport) heard(node uint64, age, roundTrip time.Duration) {
 	r := t.replica.Load()
 	if r == nil {
 		return
@@ -118,5 +124,9 @@ func (t *Transport) heard(node uint64, roundTrip time.Duration) {
 	if linked, ok := (*r).(linkedReplica); ok && roundTrip != 0 {
 		linked.RoundTrip(node, roundTrip)
 	}
-	(*r).Heard(node)
+	if timed, ok := (*r).(timedReplica); ok {
+		timed.HeardAgo(node, age)
+	} else {
+		(*r).Heard(node)
+	}
 }

@@ -49,7 +49,7 @@ func (r *remote) runReleased() error {
 	}
 	r.senders[classControl].drop()
 	r.senders[classLog].use(c)
-	_ = awaitHeartbeats(c, func() { r.t.heard(r.id, 0) }) // keep logs it if the node stays away
+	_ = awaitHeartbeats(c, func() { r.t.heard(r.id, 0, 0) }) // keep logs it if the node stays away
 	r.change(func() { r.senders[classLog].use(nil) })
 	r.senders[classLog].drop()
 	return nil

@@ -320,8 +320,10 @@ func (r *remote) watch() {
 			r.t.forgetIdle(r)
 		}
 		now := time.Now()
-		if len(channels) > 0 && r.check(channels) <= time.Since(last) && !r.shard {
-			r.t.heard(r.id, r.roundTrip())
+		if len(channels) > 0 {
+			if silence := r.check(channels); silence <= time.Since(last) && !r.shard {
+				r.t.heard(r.id, silence, r.roundTrip())
+			}
 		}
 		last = now
 	}
