@@ -338,6 +338,7 @@ func TestSimulateLoss(t *testing.T) {
 		1350362228, // a deposed leader sends Prepare after its successor has written
 		1350386264, // the newer of two started copies has the slower clock
 		1350400984, // a fragment brings back a key that is deleted in a backup, and present in an older copy
+		2593100197, // a shard still follows the time of the lost shard 0
 	}
 	for seed := range testseed.Range(150) {
 		list = append(list, seed)

@@ -103,19 +103,20 @@ func (n *node) receive(p *packet) {
 	}
 }
 
-// awaitClocks checks that the shards converge on true time once their wall clocks are right.
+// awaitClocks checks that the shards converge on true time once their wall clocks are right. A shard that still follows a
+// sample of a former shard 0 may only be passing through the true time, so each must have taken a new one.
 func (w *world) awaitClocks() {
-	for end := w.now + time.Minute; w.err == nil; w.tick(false) {
-		worst := time.Duration(0)
+	for start := w.now; w.err == nil; w.tick(false) {
+		worst, sampled := time.Duration(0), true
 		for i := range w.shards {
-			if !w.shards[i].gone {
-				worst = max(worst, w.shards[i].leader.clock.Offset().Abs())
+			if s := &w.shards[i]; !s.gone {
+				worst, sampled = max(worst, s.leader.clock.Offset().Abs()), sampled && (i == 0 || s.leader.sampled > start)
 			}
 		}
-		if worst < maxSkew/4 {
+		if worst < maxSkew/4 && sampled {
 			return
 		}
-		if w.now > end {
+		if w.now > start+time.Minute {
 			w.failf("no convergence: a shard's time is off by %v", worst)
 		}
 	}
