@@ -17,7 +17,7 @@ import (
 
 // irreproducible are the commands with different results in docs/operate/replication.md, and one that stops the link: LSET with an
 // index that the newer peers truncate to 32 bits.
-var irreproducible = regexp.MustCompile(`(?is)^(geo.* storedist|sort .* by .*store|bitfield .* fail|` +
+var irreproducible = regexp.MustCompile(`(?is)^(geo.* storedist|sort .* (by .*store|store .* by )|bitfield .* fail|` +
 	`x.* (delref|acked) .*minid ~|x.* minid ~.* (delref|acked)|lset \S+ -?\d{10})`)
 
 // generated returns random commands and transactions that the peer has.
