@@ -52,6 +52,8 @@ type Node struct {
 
 	RoundTrip time.Duration `json:"-"` // from this node, in whole ms
 	Awaited   Cause         `json:"-"` // why an old uncommitted write waits for it; 0: none does
+	// Unproven says that it is not Alive, but may be: this node has only just started, resumed or learnt of it.
+	Unproven bool `json:"-"`
 
 	// What the node says of itself. Only the leader knows that of others.
 	Priority int  `json:"-"` // replica-priority

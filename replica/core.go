@@ -55,6 +55,7 @@ type core struct {
 	spares       []uint64         // see spare.go
 	heard        map[uint64]int64 // when a message of a node came last
 	pulses       map[uint64]pulse // the last other sign of life of its process
+	listening    map[uint64]int64 // see listened
 	news         news
 
 	placement  placement
@@ -92,7 +93,7 @@ type config struct {
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]pulse{}, renewed: true,
-		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}}
+		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}, listening: map[uint64]int64{}}
 	c.timing = timing{configured: o.timeout, timeout: max(o.timeout, minElectionTimeout), roundTrips: map[uint64]time.Duration{}}
 	c.placement = placement{priority: defaultPriority, noVote: o.noVote, willing: o.now + int64(steadyTime), distrust: map[uint64]distrust{}}
 	c.space = space{reports: map[uint64]spaceReport{}, growth: unlimited, removals: unlimited}
@@ -129,7 +130,9 @@ func (c *core) tick(now int64) {
 	if now-c.lastTick < int64(tickEvery) {
 		return
 	}
-	c.notePause(time.Duration(now - c.lastTick))
+	gap := time.Duration(now - c.lastTick)
+	c.notePause(gap)
+	c.listen(gap)
 	c.lastTick = now
 	c.ticks++
 	if c.ticks%int64(time.Second/tickEvery) == 0 {
@@ -218,14 +221,6 @@ func (c *core) stand(m *raftpb.Message) {
 	if err == nil && m.GetIndex() < last && c.hasKeyspace && c.state == raft.StateFollower {
 		_ = c.raw.Campaign()
 	}
-}
-
-// A pulse says that the process of a node is alive. Followers hear nothing else of each other. The transport polls for pulses, so it may
-// report one half an election timeout after it arrived: that long after the node has died.
-type pulse struct{ arrived, reported int64 }
-
-func (c *core) pulse(now int64, id uint64, age time.Duration) {
-	c.now, c.pulses[id] = now, pulse{arrived: max(now-int64(age), c.pulses[id].arrived), reported: now}
 }
 
 // unreachable says that messages to a node were lost.

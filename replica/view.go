@@ -128,6 +128,10 @@ func (c *core) view(start time.Time) *cluster.View {
 			if n.ID != c.leader { // a leader that does not lead any more may be alive
 				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID].arrived))
 			}
+			if c.heard[n.ID] == 0 && c.pulses[n.ID].reported == 0 {
+				node.Lag = min(node.Lag, c.listened(n.ID))
+			}
+			node.Unproven = !node.Alive && c.listened(n.ID) < c.aliveTime(n.ID)
 			node.Lag = node.Lag.Truncate(2 * tickEvery)
 			if c.state == raft.StateLeader {
 				node.Behind = c.behind(node.Match)

@@ -41,7 +41,6 @@ func TestSentinelDrivers(t *testing.T) {
 			for i := range 3 {
 				sentinels = append(sentinels, sentinelOf(c.Addrs[(victim+i)%3]))
 			}
-			// A follower may not have heard the newest member yet. Its -sdown would move rueidis to another Sentinel, such as the victim's.
 			survivor := proctest.Dial(t, sentinels[1].String())
 			proctest.Await(t, "both followers to be up", func() bool {
 				replicas := survivor.Try("SENTINEL REPLICAS mymaster")

@@ -61,12 +61,13 @@ func (t *Sentinel) Observe() []Event {
 	return t.events
 }
 
-// observeHealth sends +sdown or -sdown for a node. One that was removed is down, so that drivers stop reading from it.
+// observeHealth sends +sdown or -sdown for a node. One that was removed is down, so that drivers stop reading from it. One that
+// this node has had no time to hear stays as it was: a false alarm makes drivers reconnect.
 func (t *Sentinel) observeHealth(known *cluster.Node) {
 	view, a := t.Group.View(), &t.announced
 	_, was := a.down[known.ID]
 	n, deposed := view.Node(known.ID), known.ID == a.master.ID && known.ID != view.Leader
-	down := n == nil || !n.Alive || (was || deposed) && n.Lag >= deposedSilence
+	down := n == nil || !n.Alive && (was || !n.Unproven) || (was || deposed) && n.Lag >= deposedSilence
 	if down == was {
 		return
 	}
@@ -86,6 +87,9 @@ func (t *Sentinel) observeQuorum() {
 	case down && a.oDown == 0:
 		a.oDown = max(1, t.Clock.Uptime)
 		alive, quorum := t.Group.Votes()
+		if n := t.Group.View().Node(a.master.ID); n != nil && n.Alive && !n.Learner { // see deposedSilence
+			alive--
+		}
 		t.emit("+odown", func(name string) string {
 			return fmt.Sprintf("master %s #quorum %d/%d", a.address(name), alive, quorum)
 		})
@@ -145,5 +149,5 @@ func (t *Sentinel) downTime(n *cluster.Node) (ms int64, ok bool) {
 	if since, ok := t.announced.down[n.ID]; ok {
 		return t.Clock.Uptime - since, true
 	}
-	return max(0, n.Lag-downAfter).Milliseconds(), !n.Alive // there has been no leader, and so no event
+	return max(0, n.Lag-downAfter).Milliseconds(), !n.Alive && !n.Unproven // there has been no leader, and so no event
 }

@@ -16,8 +16,11 @@ type testGroup struct {
 	view cluster.View
 }
 
-func (g *testGroup) View() *cluster.View        { return &g.view }
-func (g *testGroup) Votes() (alive, quorum int) { return 2, 2 }
+func (g *testGroup) View() *cluster.View { return &g.view }
+
+func (g *testGroup) Votes() (alive, quorum int) {
+	return len(slices.DeleteFunc(slices.Clone(g.view.Nodes), func(n cluster.Node) bool { return !n.Alive })), 2
+}
 
 // tests/clients compares the wording with that of Redis Sentinel.
 func TestEvents(t *testing.T) {
@@ -35,9 +38,11 @@ func TestEvents(t *testing.T) {
 		want   string // each event's channel and first two words
 	}{
 		{"start", func() {}, ""},
-		{"a follower dies", func() { silent(2, 2*time.Second) }, "+sdown slave b:1, +sdown sentinel 2"},
+		{"this node resumes", func() { silent(2, 2*time.Second); g.view.Node(2).Unproven = true }, ""},
+		{"a follower is dead", func() { g.view.Node(2).Unproven = false }, "+sdown slave b:1, +sdown sentinel 2"},
 		{"it stays dead", func() { silent(2, 3*time.Second) }, ""},
-		{"it returns", func() { silent(2, 0) }, "-sdown slave b:1, -sdown sentinel 2"},
+		{"this node resumes again", func() { g.view.Node(2).Unproven = true }, ""},
+		{"it returns", func() { silent(2, 0); g.view.Node(2).Unproven = false }, "-sdown slave b:1, -sdown sentinel 2"},
 		{"a slow heartbeat", func() { silent(1, 400*time.Millisecond) }, ""},
 		{"a transfer begins", func() { silent(1, 0); g.view.Leader = 0 }, ""},
 		{"it ends", func() { lead(2) }, "+new-epoch 2, +switch-master m a, +slave slave a:1, +slave slave c:1"},
@@ -56,6 +61,9 @@ func TestEvents(t *testing.T) {
 		var got []string
 		for _, e := range s.Observe() {
 			words := strings.Fields(e.Payload)
+			if e.Channel == "+odown" && !strings.HasSuffix(e.Payload, "#quorum 2/2") {
+				t.Errorf("%s: +odown %s, but two nodes are left", step.name, e.Payload)
+			}
 			if words[0] == "sentinel" {
 				words[1] = strings.Trim(words[1], "0")
 			}

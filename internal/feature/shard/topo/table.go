@@ -170,7 +170,7 @@ func (t *Table) Lead(s shard.Shard, generation uint64) bool {
 	s.Nodes = slices.Clone(s.Nodes)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Match, n.Lag, n.Behind = 0, 0, 0
+		n.Match, n.Lag, n.Behind, n.Unproven = 0, 0, 0, false
 	}
 	if last := t.Record(s.Number); s.Format == 0 && last != nil && last.Format == storeformat.V6 {
 		s.Format = last.Format // the member that is down may be the one that runs 0.2.0
