@@ -1,0 +1,28 @@
+package clients
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// A node that was suspended has heard nobody for a while, which says nothing about the others.
+func TestSentinelAfterItsOwnPause(t *testing.T) {
+	g := evaldGroup(t)
+	events, ask := proctest.Dial(t, g.sentinels[1].String()), proctest.Dial(t, g.sentinels[1].String())
+	ask.AwaitMatch("slaves=2", "INFO")
+	events.Do("PSUBSCRIBE ?sdown")
+	g.signal(1, syscall.SIGSTOP)
+	time.Sleep(2 * time.Second)
+	g.signal(1, syscall.SIGCONT)
+	time.Sleep(time.Second)
+	g.signal(2, syscall.SIGKILL)
+	for _, want := range []string{"slave " + g.servers[2].String(), "sentinel "} {
+		if e := events.Receive().Elems; e[2].Text != "+sdown" || !strings.HasPrefix(e[3].Text, want) {
+			t.Fatalf("got %s %s, want +sdown %s", e[2].Text, e[3].Text, want)
+		}
+	}
+}
