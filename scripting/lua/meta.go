@@ -123,6 +123,9 @@ func (t *Thread) setIndex(v, key, x Value, slot int) {
 				t.storeAt(o, p, key, x)
 				return
 			}
+			if p == &noValue {
+				o.reserve(s, key.clean())
+			}
 		} else if h = s.metamethod(v, eventNewIndex); h.n == tagNil {
 			t.typeError(v, slot, "index")
 		}

@@ -13,12 +13,7 @@ func (t *Table) newKey(s *State, key Value) *Value {
 	if key.n == tagString {
 		return t.newStringKey(s, key.string())
 	}
-	if key.n == tagNil {
-		s.throwRuntime("table index is nil")
-	}
-	if key.n > maxTag && key.Number() != key.Number() {
-		s.throwRuntime("table index is NaN")
-	}
+	checkKey(s, key)
 	key = plainKey(key)
 	if slot := t.appendSmall(s, key); slot != nil {
 		return slot
@@ -32,6 +27,25 @@ func (t *Table) newKey(s *State, key Value) *Value {
 		return slot
 	}
 	return t.newKey(s, key)
+}
+
+func checkKey(s *State, key Value) {
+	if key.n == tagNil {
+		s.throwRuntime("table index is nil")
+	}
+	if key.n > maxTag && key.Number() != key.Number() {
+		s.throwRuntime("table index is NaN")
+	}
+}
+
+// reserve gives an absent key a slot without a value, as PUC does before it calls __newindex. That can change the order of pairs. A table
+// that is older than the run is left as it is, because an assignment that stores nothing must not count as a change of Lua state.
+func (t *Table) reserve(s *State, key Value) {
+	if t.stamp&s.stampMask != s.stamp {
+		checkKey(s, key)
+		return
+	}
+	*t.newKey(s, key) = Nil
 }
 
 func (t *Table) newStringKey(s *State, key *String) *Value {
