@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 // A node that was suspended has heard nobody for a while, which says nothing about the others.
@@ -16,9 +17,8 @@ func TestSentinelAfterItsOwnPause(t *testing.T) {
 	ask.AwaitMatch("slaves=2", "INFO")
 	events.Do("PSUBSCRIBE ?sdown")
 	g.signal(1, syscall.SIGSTOP)
-	time.Sleep(2 * time.Second)
+	time.Sleep(testwait.Workload(2 * time.Second)) // the length of the pause
 	g.signal(1, syscall.SIGCONT)
-	time.Sleep(time.Second)
 	g.signal(2, syscall.SIGKILL)
 	for _, want := range []string{"slave " + g.servers[2].String(), "sentinel "} {
 		if e := events.Receive().Elems; e[2].Text != "+sdown" || !strings.HasPrefix(e[3].Text, want) {
