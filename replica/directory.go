@@ -100,7 +100,7 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 	return n, nil
 }
 
-// Applied returns the newest entry that the tables have.
+// Applied returns the newest entry that the tables have. It may be called after Close.
 func (n *Node) Applied() uint64 {
 	index, _ := n.tables.Applied()
 	return index

@@ -322,7 +322,9 @@ func (p *process) copy(from uint64) {
 		p.w.note("machine %d has copied the store of machine %d, entry %d", p.m.number, source.number, source.tables.rows.index)
 		copied := source.tables.rows.clone()
 		p.m.end()
-		p.m.tables.rows = copied
+		if copied.index > p.m.tables.rows.index { // as in peer.AdoptCopy
+			p.m.tables.rows = copied
+		}
 		p.m.tables.persist()
 		p.m.start()
 	})

@@ -259,11 +259,7 @@ func (r *localReplica) await(ctx context.Context) error {
 				return err
 			}
 		case errors.Is(err, replica.ErrCopied):
-			applied := r.node.Applied()
-			if err := r.close(); err != nil {
-				return err
-			}
-			if err := peer.AdoptCopy(r.options.Dir, applied); err != nil {
+			if err := r.installSnapshot(); err != nil {
 				return err
 			}
 		case err != nil:
@@ -278,6 +274,16 @@ func (r *localReplica) await(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// installSnapshot closes the replica, and replaces its store by the received snapshot if that is newer. A replica applies entries and
+// trims its log until it is closed, so only then is it known which of the two is newer.
+func (r *localReplica) installSnapshot() error {
+	node := r.node
+	if err := r.close(); err != nil {
+		return err
+	}
+	return peer.AdoptCopy(r.options.Dir, node.Applied())
 }
 
 func (r *localReplica) open() error {

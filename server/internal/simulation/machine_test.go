@@ -142,7 +142,7 @@ func (p *process) run() error {
 		} else {
 			err = p.runServers(node)
 		}
-		copied, applied := errors.Is(node.Err(), replica.ErrCopied), node.Applied()
+		copied := errors.Is(node.Err(), replica.ErrCopied)
 		p.files.Lock() // no other node takes a snapshot of it from here on
 		p.world.net.mu.Lock()
 		stopping := p.stopping
@@ -152,7 +152,7 @@ func (p *process) run() error {
 		if closing := node.Close(); !copied || closing != nil {
 			return errors.Join(err, closing)
 		}
-		if err := p.installSnapshot(applied); err != nil || stopping {
+		if err := p.installSnapshot(node.Applied()); err != nil || stopping {
 			return err
 		}
 	}
