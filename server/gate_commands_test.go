@@ -256,6 +256,7 @@ func TestGateHoldsIndirectOutput(t *testing.T) {
 		}
 		for _, c := range []struct{ before, write, after string }{
 			{"MULTI", "ACL SETUSER default +get", "GET k"}, // QUEUED reveals a permission
+			{"ACL SETUSER ann on nopass ~*; AUTH ann any", "ACL SETUSER ann +get", "GET k"},
 			{"PING", "ACL SETUSER bob", "ACL USERS"},
 			{"ACL SETUSER eve on nopass +ping; AUTH eve any", "ACL SETUSER eve -ping", "PING"},
 			{"WATCH k; MULTI", "SET k 0", "EXEC"},
@@ -283,6 +284,22 @@ func TestGateHoldsIndirectOutput(t *testing.T) {
 		p.must(writer, "MULTI; SET k 5; PUBLISH news x; EXEC")
 		text, turn = p.take(listener)
 		p.wantHeld("a message", text, turn)
+	})
+}
+
+// The refusal reads no key, but reveals the change of permissions.
+func TestGateHoldsRefusalOfABlockedCommand(t *testing.T) {
+	probeGate(t, func(p gateProbe, writer *conn) {
+		reader := p.client()
+		p.must(reader, "ACL SETUSER eve on nopass ~* +blpop; AUTH eve any")
+		p.sync()
+		p.s.execute(reader, bytes.Fields([]byte("BLPOP k 0")))
+		p.must(writer, "MULTI; ACL SETUSER eve -blpop; LPUSH k v; EXEC")
+		text, turn := p.take(reader)
+		if !strings.HasPrefix(text, "-NOPERM") {
+			t.Errorf("BLPOP = %q, want NOPERM", text)
+		}
+		p.wantHeld("BLPOP k 0", text, turn)
 	})
 }
 
