@@ -116,6 +116,25 @@ func TestTimePassesDuringAnOutage(t *testing.T) {
 	})
 }
 
+// Service returns between a refused MULTI and the rest of its transaction.
+func TestTransactionThatBeganInAnOutage(t *testing.T) {
+	scenario(t, func(w *world) {
+		node := w.leader()
+		startOthers := all(w.kill((node+1)%machines), w.kill((node+2)%machines))
+		sleep(3 * time.Second)
+		c := w.newClient("payer", 0)
+		c.connectTo(node)
+		defer c.close()
+		c.do(words("MULTI"))
+		startOthers()
+		w.want(node, "OK", "SET", "alice", "10")
+		if got := c.do(words("DECRBY alice 1"), words("EXEC")); len(got) != 2 || !refused(got[1]) {
+			w.failf("the rest of the transaction = %v, want a refusal", got)
+		}
+		w.want(node, "10", "GET", "alice")
+	})
+}
+
 // inBubble runs f on a new virtual clock, which is later than the cluster's formation.
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	emptyPools()
