@@ -89,11 +89,14 @@ lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and
 cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
 # By default Go minimizes each new input for up to a minute, which would leave no time for fuzzing.
-# A bare "context deadline exceeded" without a failing input is a race in Go 1.26 (go.dev/issue/75804).
+# A bare "context deadline exceeded" without a failing input is a race in Go 1.26 (go.dev/issue/75804), so that target runs again.
 fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	@set -e; packages=$$($(GO) list ./...); for pkg in $$packages; do pkg=.$${pkg#github.com/evald/evald}; \
 	  for f in $$(grep -Ehos '^func Fuzz[[:alnum:]_]*' $$pkg/*_test.go | cut -c6-); do \
-	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s -fuzzminimizetime 10x $$pkg; done; done
+	    for attempt in 1 2 3; do \
+	      echo "$$pkg $$f"; out=$$($(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s -fuzzminimizetime 10x $$pkg 2>&1) && break; \
+	      printf '%s\n' "$$out"; [ $$attempt != 3 ] && printf '%s\n' "$$out" | grep -qx ' *context deadline exceeded' || exit 1; \
+	    done; done; done
 option = $(if $(value $(1)),-$(2) '$(value $(1))')
 # make would ignore a variable that no benchmark reads, and measure something other than what was asked for.
 not-options = $(foreach v,CASES SIZES MODES POLICIES MIXES KEYS REQUESTS BASELINE BUILDS REDIS VALKEY AOF,$(if $(filter command,$(origin $(v))),$(v)))
