@@ -95,7 +95,7 @@ func (s *Server) commitTurn() bool {
 		return true
 	}
 	if !s.encodeTurn() {
-		if confirm {
+		if confirm && !s.ending.abandoned { // an empty commit would release the replies to the dropped writes
 			s.store.Batch()
 			s.commits.newest = seq
 			s.store.Commit(seq)
