@@ -259,7 +259,9 @@ func (r *localReplica) await(ctx context.Context) error {
 				return err
 			}
 		case errors.Is(err, replica.ErrCopied):
-			if err := r.installSnapshot(); err != nil {
+			node := r.node
+			r.node = nil
+			if err := installSnapshot(r.options.Dir, node); err != nil {
 				return err
 			}
 		case err != nil:
@@ -276,14 +278,19 @@ func (r *localReplica) await(ctx context.Context) error {
 	}
 }
 
+// An endedReplica is a replica.Node that has received a snapshot.
+type endedReplica interface {
+	Close() error
+	Applied() uint64
+}
+
 // installSnapshot closes the replica, and replaces its store by the received snapshot if that is newer. A replica applies entries and
 // trims its log until it is closed, so only then is it known which of the two is newer.
-func (r *localReplica) installSnapshot() error {
-	node := r.node
-	if err := r.close(); err != nil {
+func installSnapshot(dir string, node endedReplica) error {
+	if err := node.Close(); err != nil {
 		return err
 	}
-	return peer.AdoptCopy(r.options.Dir, node.Applied())
+	return peer.AdoptCopy(dir, node.Applied())
 }
 
 func (r *localReplica) open() error {
