@@ -3,6 +3,7 @@
 package rowbatch
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -23,16 +24,47 @@ type Reader struct {
 	Kind       pebble.InternalKeyKind
 	Key, Value []byte
 	Err        error // set if the batch is corrupt
-	rest       batchrepr.Reader
+	rest       []byte
 }
 
 // Read returns a Reader that stands before the first row.
 func Read(batch []byte) Reader { return Reader{rest: batchrepr.Read(batch)} }
 
 // Next advances to the next row. It returns false at the end, or after setting Err.
-func (r *Reader) Next() (ok bool) {
-	r.Kind, r.Key, r.Value, ok, r.Err = r.rest.Next()
-	return ok
+// Pebble's own reader is no substitute: it reads out of bounds if a batch ends before or within a length.
+func (r *Reader) Next() bool {
+	if len(r.rest) == 0 {
+		return false
+	}
+	var rest []byte
+	var ok bool
+	switch r.Kind = pebble.InternalKeyKind(r.rest[0]); r.Kind {
+	case Delete:
+		r.Value = nil
+		r.Key, rest, ok = cut(r.rest[1:])
+	case Set, DeleteRange, Delta:
+		if r.Key, rest, ok = cut(r.rest[1:]); ok {
+			r.Value, rest, ok = cut(rest)
+		}
+	default:
+		r.Err = fmt.Errorf("%w %d", ErrUnknownKind, r.Kind)
+		return false
+	}
+	if !ok {
+		r.Err = pebble.ErrInvalidBatch
+		return false
+	}
+	r.rest = rest
+	return true
+}
+
+// cut removes a length, and that many bytes, from the front of data.
+func cut(data []byte) (field, rest []byte, ok bool) {
+	length, n := binary.Uvarint(data)
+	if n <= 0 || n > binary.MaxVarintLen32 || length > uint64(len(data)-n) {
+		return nil, nil, false
+	}
+	return data[n:][:length], data[n:][length:], true
 }
 
 // Len returns the number of bytes after the current row.
@@ -45,7 +77,7 @@ type Writer interface {
 	DeleteRange(from, to []byte)
 }
 
-// ErrUnknownKind is wrapped by the error about a row that a Writer has no method for.
+// ErrUnknownKind is wrapped by the error about a row of another kind than ours, or of one that a Writer has no method for.
 var ErrUnknownKind = errors.New("a commit has a row of the unknown kind")
 
 // Apply gives w the rows of a batch in order. After an error, w has the rows before the bad one.

@@ -1,8 +1,13 @@
 package rowbatch
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
 // transcript records the rows that it receives.
@@ -28,4 +33,59 @@ func TestApply(t *testing.T) {
 	if err := Apply(got, append(batch, byte(Delta), 1, 'f', 0)); !errors.Is(err, ErrUnknownKind) {
 		t.Errorf("Apply of a delta = %v, want ErrUnknownKind", err)
 	}
+}
+
+// Pebble writes the batch, with lengths of one, two and three bytes.
+func TestEveryTruncationIsAnError(t *testing.T) {
+	var batch pebble.Batch
+	ends := []int{batchrepr.HeaderLen}
+	for _, n := range []int{0, 1, 127, 128, 1 << 14} {
+		key, value := bytes.Repeat([]byte{'k'}, n), bytes.Repeat([]byte{0xff}, n)
+		for _, add := range []func(key, value []byte, _ *pebble.WriteOptions) error{
+			batch.Set, batch.DeleteRange, batch.Merge,
+			func(key, _ []byte, o *pebble.WriteOptions) error { return batch.Delete(key, o) },
+		} {
+			if err := add(key, value, nil); err != nil {
+				t.Fatal(err)
+			}
+			ends = append(ends, batch.Len())
+		}
+	}
+	for end := batchrepr.HeaderLen; end <= batch.Len(); end++ {
+		rows, r := 0, Read(batch.Repr()[:end:end])
+		for r.Next() {
+			rows++
+		}
+		want, whole := slices.BinarySearch(ends, end)
+		wantErr := error(nil)
+		if !whole {
+			want, wantErr = want-1, pebble.ErrInvalidBatch
+		}
+		if rows != want || !errors.Is(r.Err, wantErr) {
+			t.Fatalf("the first %d bytes gave %d rows and %v, want %d and %v", end, rows, r.Err, want, wantErr)
+		}
+	}
+}
+
+// Whatever the Reader accepts, Pebble decodes to the same rows.
+func FuzzReader(f *testing.F) {
+	f.Add([]byte{byte(Set), 1, 'a', 1, 'b', byte(Delete), 1, 'c', byte(DeleteRange), 0, 0, byte(Delta), 1, 'd', 0})
+	f.Add([]byte{byte(Set), 0, 0xff})
+	f.Add([]byte{byte(Delete), 0x80, 0x80, 0x80, 0x80, 0x80, 0})
+	f.Add([]byte{0xff})
+	f.Fuzz(func(t *testing.T, rows []byte) {
+		ours, theirs := Read(append(make([]byte, batchrepr.HeaderLen), rows...)), batchrepr.Reader(rows)
+		for ours.Next() {
+			kind, key, value, ok, err := theirs.Next()
+			if !ok || kind != ours.Kind || !bytes.Equal(key, ours.Key) || !bytes.Equal(value, ours.Value) {
+				t.Fatalf("got %v %q %q, and Pebble %v %q %q (%v)", ours.Kind, ours.Key, ours.Value, kind, key, value, err)
+			}
+			if ours.Len() != len(theirs) {
+				t.Fatalf("%d bytes follow the row, and %d for Pebble", ours.Len(), len(theirs))
+			}
+		}
+		if (ours.Len() > 0) != (ours.Err != nil) {
+			t.Fatalf("stopped %d bytes before the end with the error %v", ours.Len(), ours.Err)
+		}
+	})
 }
