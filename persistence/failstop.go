@@ -147,12 +147,23 @@ func (f patientFile) Write(p []byte) (done int, err error) {
 		done += n
 		return err
 	})
+	if f.t.drops(err) {
+		return len(p), nil
+	}
 	return done, err
 }
 
 func (f patientFile) WriteAt(p []byte, at int64) (n int, err error) {
 	err = f.t.retry(f.path, func() (err error) { n, err = f.File.WriteAt(p, at); return err })
+	if f.t.drops(err) {
+		return len(p), nil
+	}
 	return n, err
+}
+
+// drops reports whether a write that retry has given up may pass for a success. Pebble cannot close after a failed write of its manifest.
+func (t *Tables) drops(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) && t.quitting.Load() && t.opts.Abandon != nil && t.opts.Abandon()
 }
 
 // retry repeats a write until the disk has space for it, or the store is being closed. It does not while the store is being opened.

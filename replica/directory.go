@@ -34,7 +34,8 @@ func OpenDirectory(d Directory, o Options) (*Node, error) {
 	if l, ok := o.Transport.(locator); ok {
 		d.Self.PeerPort = l.Node().PeerPort
 	}
-	t, err := persistence.OpenTables(persistence.Options{Dir: d.Path, FS: d.FS, WillLoad: true, Log: o.Events, Fatal: o.Fatal})
+	t, err := persistence.OpenTables(persistence.Options{Dir: d.Path, FS: d.FS, WillLoad: true, Log: o.Events, Fatal: o.Fatal,
+		Abandon: o.Abandon})
 	if err != nil {
 		return nil, err
 	}

@@ -87,6 +87,8 @@ type Options struct {
 	Events *slog.Logger
 	// Fatal ends the process after an error of the disk, for nothing may be acknowledged after it. It must not return.
 	Fatal func(line string)
+	// Abandon is persistence.Options.Abandon, for OpenDirectory.
+	Abandon func() bool
 }
 
 // Log is the log of a replica: *raftlog.Log.

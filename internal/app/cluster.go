@@ -9,6 +9,7 @@ import (
 	"net"
 	"runtime/debug"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/evald/evald/cli"
@@ -47,12 +48,15 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, pr
 			}
 			so.Told(state)
 		}
-		err := serveMember(member, o, &own, process, func() { leave(errOutgrown) })
+		// The store may be unable to close unless its data is abandoned first.
+		abandon := sync.OnceValue(func() error { return peer.Abandon(own.Dir) })
+		err := serveMember(member, o, &own, process, func() { leave(errOutgrown) },
+			func() bool { return context.Cause(member) == errOutgrown && abandon() == nil })
 		if leave(nil); err != nil || ctx.Err() != nil || context.Cause(member) != errOutgrown {
 			return err
 		}
 		so.Log.Warn("The disk has no room for both the outdated data and a snapshot: discarding the data, and joining as a new node")
-		if err = peer.Abandon(own.Dir); err == nil && shard != nil {
+		if err = abandon(); err == nil && shard != nil {
 			shard.state, err = shard.readState(shard.Index)
 		}
 		if err != nil {
@@ -63,8 +67,9 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, pr
 
 var errOutgrown = errors.New("the disk has no room for a snapshot")
 
-// serveMember runs a node under one identity. outgrown is peer.Options.Outgrown.
-func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, process *service, outgrown func()) error {
+// serveMember runs a node under one identity. outgrown is peer.Options.Outgrown, and abandon is replica.Options.Abandon.
+func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, process *service,
+	outgrown func(), abandon func() bool) error {
 	shard := process.shard
 	po, err := peerOptions(ctx, o, so)
 	if ctx.Err() != nil {
@@ -106,7 +111,8 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 		}
 		so.Shard = links
 	}
-	return runServers(ctx, &localReplica{transport: transport, options: so, electionTimeout: po.ElectionTimeout, noVote: !start.ClusterVote})
+	return runServers(ctx, &localReplica{transport: transport, options: so, electionTimeout: po.ElectionTimeout, noVote: !start.ClusterVote,
+		abandon: abandon})
 }
 
 // peerOptions finds out who this node is, and completes the options of its servers.
@@ -245,6 +251,7 @@ type localReplica struct {
 
 	electionTimeout time.Duration // of the configuration
 	noVote          bool
+	abandon         func() bool
 }
 
 // await returns when the replica is open and has the cluster's data. It installs the snapshots that arrive until then.
@@ -298,7 +305,7 @@ func (r *localReplica) open() error {
 	node, err := replica.OpenDirectory(replica.Directory{Path: r.options.Dir, Founder: self.Founder, Member: self.Member,
 		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
 		replica.Options{Cluster: self.Cluster, Transport: r.transport, Events: r.options.Log, Tap: tapOf(r.options),
-			ElectionTimeout: r.electionTimeout, NoVote: r.noVote})
+			ElectionTimeout: r.electionTimeout, NoVote: r.noVote, Abandon: r.abandon})
 	if err != nil {
 		return err
 	}
