@@ -119,7 +119,11 @@ func (f patientFS) open(path string, open func() (vfs.File, error)) (file vfs.Fi
 	if !f.waitsFor(path) {
 		return open()
 	}
-	if err = f.t.retry(path, func() (err error) { file, err = open(); return err }); err != nil {
+	err = f.t.retry(path, func() (err error) { file, err = open(); return err })
+	if f.t.drops(path, err) {
+		return vfs.NewMem().Create(f.PathBase(path), vfs.WriteCategoryUnspecified)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return patientFile{file, f.t, path}, nil
@@ -147,7 +151,7 @@ func (f patientFile) Write(p []byte) (done int, err error) {
 		done += n
 		return err
 	})
-	if f.t.drops(err) {
+	if f.t.drops(f.path, err) {
 		return len(p), nil
 	}
 	return done, err
@@ -155,15 +159,13 @@ func (f patientFile) Write(p []byte) (done int, err error) {
 
 func (f patientFile) WriteAt(p []byte, at int64) (n int, err error) {
 	err = f.t.retry(f.path, func() (err error) { n, err = f.File.WriteAt(p, at); return err })
-	if f.t.drops(err) {
-		return len(p), nil
-	}
 	return n, err
 }
 
-// drops reports whether a write that retry has given up may pass for a success. Pebble cannot close after a failed write of its manifest.
-func (t *Tables) drops(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) && t.quitting.Load() && t.opts.Abandon != nil && t.opts.Abandon()
+// drops reports whether a call that retry has given up may pass for a success. Pebble cannot close after it has failed to create or write
+// its manifest or a marker. A log always gets the error, because its success would be acknowledged.
+func (t *Tables) drops(path string, err error) bool {
+	return errors.Is(err, syscall.ENOSPC) && !logFile.MatchString(path) && t.quitting.Load() && t.opts.Abandon != nil && t.opts.Abandon()
 }
 
 // retry repeats a write until the disk has space for it, or the store is being closed. It does not while the store is being opened.

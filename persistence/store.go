@@ -48,8 +48,8 @@ type Options struct {
 	Logf func(format string, args ...any)
 	// Fatal ends the process after an error that may have lost rows. It must not return. Default: prints the line, exits with 1.
 	Fatal func(line string)
-	// Abandon is called if a write still waits for disk space when the store closes. It returns true if it has durably marked the
-	// directory as one that is never opened again. The write is then dropped, and is not fatal.
+	// Abandon is called if the manifest still waits for disk space when the store closes. It returns true if it has durably marked the
+	// directory as one that is never opened again. The manifest's write is then dropped, and is not fatal.
 	Abandon func() bool
 }
 

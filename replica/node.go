@@ -87,7 +87,7 @@ type Options struct {
 	Events *slog.Logger
 	// Fatal ends the process after an error of the disk, for nothing may be acknowledged after it. It must not return.
 	Fatal func(line string)
-	// Abandon is persistence.Options.Abandon, for OpenDirectory.
+	// Abandon is persistence.Options.Abandon. It also decides whether a log that waits for disk space is fatal when the node closes.
 	Abandon func() bool
 }
 

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -89,7 +91,9 @@ func (n *Node) writeLog(ms []*raftpb.Message) {
 	if err == nil && sync {
 		err = n.log.Sync()
 	}
-	n.must("write the WAL", err)
+	if n.must("write the WAL", err); err != nil {
+		return // the data is abandoned, and the entries stay unacknowledged
+	}
 	n.lock()
 	for _, m := range ms {
 		n.core.finished(n.now(), m)
@@ -137,10 +141,12 @@ func (n *Node) takeEntry(e *raftpb.Entry) bool {
 	return true
 }
 
+// must ends the process after an error of the log, unless the node is closing in order to discard its data.
 func (n *Node) must(what string, err error) {
-	if err != nil {
-		n.o.Fatal(what + ": " + err.Error())
+	if err == nil || errors.Is(err, syscall.ENOSPC) && n.o.Abandon != nil && n.o.Abandon() {
+		return
 	}
+	n.o.Fatal(what + ": " + err.Error())
 }
 
 // A wastefulLog knows when a seal would let it remove files. That is worth the seal's space on a full disk.
