@@ -20,8 +20,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
@@ -126,8 +124,13 @@ func (r *run) play(breakThings func(context.Context)) {
 			rest(ctx, 20*time.Millisecond)
 		}
 	})
+	var violation error
+	work.Go(func() { violation = r.checkFinished(ctx, testseed.FirstOr(1)) })
 	breakThings(ctx)
 	work.Wait()
+	if violation != nil {
+		r.fail("%v", violation)
+	}
 	r.wait("callbacks did not commit exactly once", func() error {
 		_, err := r.nodes[0].ask("TRIGGER", "PAUSE", "ledger_beat") // so that the data comes to rest
 		return errors.Join(err, books.Audit(r.nodes[0].ask))
@@ -267,16 +270,8 @@ func (r *run) check() {
 		r.fail("%v", err)
 	}
 	r.t.Logf("%d locks held until their TTL ended, none by two clients", len(r.leases.held))
-	for _, object := range objects().Partition(r.history) { // one by one: the checker needs much memory
-		if porcupine.CheckOperations(objects(), object) {
-			continue
-		}
-		_, info := porcupine.CheckOperationsVerbose(objects(), object, time.Minute)
-		file := filepath.Join(os.TempDir(), fmt.Sprintf("evald-chaos-%d.html", testseed.FirstOr(1)))
-		if err := porcupine.VisualizePath(objects(), info, file); err != nil {
-			r.t.Error(err)
-		}
-		r.fail("the history of %s is not linearizable: see %s", object[0].Input.(operation).key, file)
+	if err := linearizable(r.history, testseed.FirstOr(1)); err != nil {
+		r.fail("%v", err)
 	}
 }
 

@@ -48,6 +48,7 @@ type world struct {
 
 	mu      sync.Mutex
 	history []porcupine.Operation
+	phases  map[int]int // by client: the phase of its current operation
 	acked   int
 	refused map[string]int // replies that say that nothing happened, by their first word
 	longest time.Duration  // without a single acknowledged write
@@ -64,6 +65,7 @@ func (c *client) run(ctx context.Context, phase func() int) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		op := c.next(phase())
+		c.w.enter(c.id, op.phase)
 		began := c.w.now()
 		result, ok := c.try(ctx, op)
 		if c.w.sharded && !ok && c.node != "" { // MOVED
@@ -96,7 +98,7 @@ func (w *world) note(op porcupine.Operation, write bool) {
 // next chooses an operation.
 func (c *client) next(phase int) operation {
 	k := kind(c.rng.IntN(int(kinds)))
-	op := operation{kind: k, key: fmt.Sprintf("{%d:%d:%d}", phase, k, c.rng.IntN(2))}
+	op := operation{kind: k, phase: phase, key: fmt.Sprintf("{%d:%d:%d}", phase, k, c.rng.IntN(2))}
 	c.token++
 	op.value = fmt.Sprintf("%d.%d", c.id, c.token)
 	read := c.reads || c.rng.IntN(2) == 0

@@ -25,6 +25,7 @@ const (
 // An operation is what a client asked of an object.
 type operation struct {
 	kind   kind
+	phase  int    // in which its object is used
 	name   string // set, get, getdel, cas, incr, push, acquire, release, move, lease
 	key    string
 	value  string // to write
