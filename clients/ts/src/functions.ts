@@ -4360,7 +4360,7 @@ export class Util {
 }
 
 /** The version of these libraries, as `<library>_version` returns it. */
-export const version: string = '0.7.0';
+export const version: string = '0.8.0';
 
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {
@@ -5876,7 +5876,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,
@@ -7397,7 +7397,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,
@@ -8856,7 +8856,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,
@@ -9644,7 +9644,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,
@@ -10557,7 +10557,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,
@@ -12112,7 +12112,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 `,

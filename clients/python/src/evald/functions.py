@@ -3467,7 +3467,7 @@ class AsyncUtil:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
-version = "0.7.0"
+version = "0.8.0"
 """The version of these libraries, as `<library>_version` returns it."""
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
@@ -4983,7 +4983,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
@@ -6504,7 +6504,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
@@ -7963,7 +7963,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
@@ -8751,7 +8751,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
@@ -9664,7 +9664,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
@@ -11219,7 +11219,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.7.0'
+    return '0.8.0'
   end,
 }
 """,
