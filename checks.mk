@@ -242,10 +242,9 @@ last-release = $(lastword $(shell cat tests/compat/testdata/releases.txt))
 	  git archive -o "$$source/source.tar" $*; tar -xf "$$source/source.tar" -C "$$source"; \
 	  $(GO) build -C "$$source" -pgo=off -buildvcs=false -o "$(CURDIR)/$@.new" .
 	mv $@.new $@
-old-peers: .peers/evald-$(release-0.1.0) .peers/evald-$(last-release)
-old-peers: ## [checks/release] a cluster with nodes of 0.1.0; a new secret and new shards during an upgrade; needs git history
-	$(GO) test -pgo=off -count=1 -v -run 'TestLegacyPeers|TestSecretRotation' ./tests/cluster \
-	  -args -legacy "$(CURDIR)/.peers/evald-$(release-0.1.0)" -rotate-from "$(CURDIR)/.peers/evald-$(last-release)"
+old-peers: .peers/evald-$(last-release)
+old-peers: ## [checks/release] a new secret and new shards during an upgrade; needs git history
+	$(GO) test -pgo=off -count=1 -v -run TestSecretRotation ./tests/cluster -args -rotate-from "$(CURDIR)/.peers/evald-$(last-release)"
 	$(GO) test -pgo=off -count=1 -v -run TestTopology/slow/rolling ./tests/shards \
 	  -args -topology-all -grow-from "$(CURDIR)/.peers/evald-$(last-release)"
 old-clients: .peers/evald-$(release-0.1.0)

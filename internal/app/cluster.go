@@ -148,7 +148,6 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		po.TLS = so.Certificates.Config()
 	}
 	po.ElectionTimeout, po.SnapshotRate = time.Duration(start.ElectionTimeout)*time.Millisecond, int64(start.SnapshotRate)
-	po.RefuseLegacy = !start.ClusterLegacyHandshake
 	po.Secret, po.AlternateSecret = cmp.Or(start.ClusterSecret, start.RequirePass), start.ClusterSecretAlternate
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
 		return po, errors.New("a cluster needs a secret: use the same --set cluster-secret=... on every node")

@@ -176,7 +176,7 @@ func (l shardLog) WithAttrs(a []slog.Attr) slog.Handler {
 func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *config.Table) error {
 	own := c.self()
 	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(own.Peer())), Secret: c.Secret, AlternateSecret: c.AlternateSecret,
-		Salt: c.Salt, RefuseLegacy: true, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
+		Salt: c.Salt, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
 	if start.TLS.Nodes() && !c.Private {
 		loaded, err := start.TLS.Load()
 		if err != nil {

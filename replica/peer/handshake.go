@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"crypto/ecdh"
 	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/rand"
@@ -33,7 +32,6 @@ import (
 
 // The versions of the peer protocol.
 const (
-	legacyProtocol  = 1 // see legacy.go
 	sessionProtocol = 2 // see released.go
 	channelProtocol = 3 // see channel.go
 	protocol        = channelProtocol
@@ -41,7 +39,7 @@ const (
 
 const (
 	magic        = "evald"
-	greetingSize = len(magic) + 2 + 32 // the oldest and newest version, and a public key for legacyProtocol
+	greetingSize = len(magic) + 2 + 32 // the oldest and newest version, and 32 reserved bytes
 	proofSize    = 32
 	proofTime    = 5 * time.Second // for the whole exchange
 )
@@ -49,7 +47,6 @@ const (
 var (
 	errSecret  = refused{"it has a different cluster-secret"}
 	errForeign = refused{"it is not an evald node"}
-	errLegacy  = refused{"it runs evald 0.1, and cluster-legacy-handshake is off: upgrade it"}
 )
 
 // handshaker is a node's side of its handshakes. Any goroutine may use it.
@@ -71,7 +68,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &handshaker{keys: o.keys, oldest: legacyProtocol, newest: cmp.Or(o.newest, protocol), certified: o.TLS, anonymous: &tls.Config{
+	h := &handshaker{keys: o.keys, oldest: sessionProtocol, newest: cmp.Or(o.newest, protocol), certified: o.TLS, anonymous: &tls.Config{
 		Certificates:                []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
 		InsecureSkipVerify:          true, // prove authenticates the session
 		MinVersion:                  tls.VersionTLS13,
@@ -79,9 +76,6 @@ func newHandshaker(o Options) (*handshaker, error) {
 		DynamicRecordSizingDisabled: true,
 	}}
 	h.timeout = proofTime
-	if o.RefuseLegacy {
-		h.oldest = sessionProtocol
-	}
 	if h.keys == nil {
 		if h.keys, err = newKeyring(o.Secret, saltFor(o)); err != nil {
 			return nil, err
@@ -105,13 +99,10 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 	if h.certified != nil {
 		inner = startTLS(inner, h.certified, host, dialer)
 	}
-	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	mine, theirs := make([]byte, greetingSize), make([]byte, greetingSize)
+	copy(mine, append([]byte(magic), h.oldest, h.newest))
+	err := greet(inner, mine, theirs, dialer)
 	if err != nil {
-		return nil, err
-	}
-	mine := slices.Concat([]byte(magic), []byte{h.oldest, h.newest}, own.PublicKey().Bytes())
-	theirs := make([]byte, greetingSize)
-	if err := greet(inner, mine, theirs, dialer); err != nil {
 		return nil, err
 	}
 	if c.version, err = h.negotiate(theirs[len(magic)], theirs[len(magic)+1]); err != nil {
@@ -124,15 +115,11 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 	// An orderly close tells the dialer that its secret is wrong. So until that is known, every other close resets the connection:
 	// after a timeout, to admit another stranger, or because this process ends.
 	c.resetOnClose(!dialer)
-	if c.version == legacyProtocol {
-		c.stream, c.keys, err = h.legacy(inner, own, theirs, greetings, dialer)
-	} else {
-		if h.certified == nil {
-			inner = startTLS(inner, h.anonymous, host, dialer)
-		}
-		c.stream = inner
-		c.keys, err = h.prove(ctx, inner.(*tls.Conn), greetings, dialer)
+	if h.certified == nil {
+		inner = startTLS(inner, h.anonymous, host, dialer)
 	}
+	c.stream = inner.(*tls.Conn)
+	c.keys, err = h.prove(ctx, c.stream, greetings, dialer)
 	if err == nil || errors.Is(err, errSecret) {
 		c.resetOnClose(false)
 	}
@@ -176,8 +163,6 @@ func greet(nc net.Conn, mine, theirs []byte, dialer bool) error {
 // negotiate returns the newest version that this node shares with one that speaks those from first to last.
 func (h *handshaker) negotiate(first, last byte) (byte, error) {
 	switch {
-	case last < h.oldest && last == legacyProtocol:
-		return 0, errLegacy
 	case last < h.oldest:
 		return 0, refusedf("it runs an older evald (node protocol %d, this one needs %d): upgrade it", last, h.oldest)
 	case first > h.newest:

@@ -57,8 +57,6 @@ type Options struct {
 
 	// AlternateSecret, if not empty, is accepted too, and is tried with a node that refuses Secret. See rotation.go.
 	AlternateSecret string
-	// RefuseLegacy refuses nodes that only speak peer protocol 1.
-	RefuseLegacy bool
 	// Salt must be random, or zero to have one chosen. The shards of a machine share one, so that a listener derives a
 	// key per machine and not per process. A node without any secret uses a fixed salt instead.
 	Salt [16]byte

@@ -36,16 +36,13 @@ func (r *remote) dialReleased(ctx context.Context, want string) (net.Conn, error
 // runReleased sends Raft messages until the connection breaks. The other node answers only with heartbeats. It returns an error if there
 // was no connection.
 func (r *remote) runReleased() error {
-	c, theirs, err := r.t.connect(r.ctx, r.ctx, r.address(), wantMessages, r.id)
+	c, _, err := r.t.connect(r.ctx, r.ctx, r.address(), wantMessages, r.id)
 	if err != nil {
 		return err
 	}
 	defer c.Abort()
 	if c.version >= channelProtocol { // it has just been upgraded
 		return nil
-	}
-	if c.version == legacyProtocol {
-		r.t.log.printf("using the legacy handshake with %s: upgrade it, then set cluster-legacy-handshake no", theirs.Addr())
 	}
 	r.senders[classControl].drop()
 	r.senders[classLog].use(c)

@@ -35,7 +35,6 @@ func TestAlternateSecret(t *testing.T) {
 	}{
 		{name: "first restart", a: [2]string{"new", "s"}, b: [2]string{"s"}, aReports: true},
 		{name: "with 0.4.0", a: [2]string{"new", "s"}, b: [2]string{"s"}, newest: sessionProtocol, aReports: true},
-		{name: "with 0.1", a: [2]string{"new", "s"}, b: [2]string{"s"}, newest: legacyProtocol, aReports: true},
 		{name: "both restarted", a: [2]string{"s", "old"}, b: [2]string{"s", "old"}},
 		{name: "second restart", a: [2]string{"s"}, b: [2]string{"s", "old"}},
 		{name: "mistyped new secret", a: [2]string{"new", "s"}, b: [2]string{"nwe", "s"}, aReports: true, bReports: true},

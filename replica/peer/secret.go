@@ -45,7 +45,6 @@ type keyring struct {
 	secret string
 	salt   salt
 	own    []byte
-	legacy func() ([]byte, error)
 
 	deriving chan struct{} // a semaphore: key derivation for unauthenticated dialers uses one core at most
 	// unverified has every derived key, and is guarded by deriving. Without it, dialers that are refused or time out would keep that core
@@ -67,7 +66,6 @@ func newKeyring(secret string, s salt) (k *keyring, err error) {
 		k.own, err = k.derive(k.salt[:])
 	}
 	k.verified, k.unverified = map[salt][]byte{}, map[salt][]byte{}
-	k.legacy = sync.OnceValues(func() ([]byte, error) { return k.derive([]byte(legacySalt)) })
 	return k, err
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
 
@@ -53,7 +52,7 @@ func patientHandshaker(t testing.TB, o Options) *handshaker {
 // eachProtocol runs a test for nodes whose newest protocol is each of the versions.
 func eachProtocol(t *testing.T, test func(t *testing.T, secret *handshaker)) {
 	h := key(t, "s")
-	for _, h.newest = range []byte{legacyProtocol, sessionProtocol, protocol} {
+	for _, h.newest = range []byte{sessionProtocol, protocol} {
 		t.Run(fmt.Sprint("protocol ", h.newest), func(t *testing.T) { test(t, h) })
 	}
 }
@@ -112,7 +111,7 @@ func TestStrangers(t *testing.T) {
 		{"*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n", "not an evald node", 0},
 		{string(other(0, 0)), "older evald", greetingSize},
 		{string(other(protocol+1, protocol+3)), "newer evald", greetingSize},
-		{string(other(1, 1)) + strings.Repeat("?", proofSize), "different cluster-secret", greetingSize},
+		{string(other(1, 1)) + strings.Repeat("?", proofSize), "older evald", greetingSize},
 	} {
 		x, y := net.Pipe()
 		answer := make(chan []byte)
@@ -193,39 +192,36 @@ func testTampering(t *testing.T, secret *handshaker) {
 	}
 }
 
-func TestNegotiation(t *testing.T) {
-	testtier.Slow(t)
-	current, old := key(t, "s"), key(t, "s")
-	old.newest = legacyProtocol
-	strict := patientHandshaker(t, Options{Secret: "s", RefuseLegacy: true})
-	if bytes.Equal(strict.keys.own, current.keys.own) {
-		t.Fatal("two processes derive the same key")
+// A host that takes a node's address and greets as evald 0.1 must get nothing that depends on the secret.
+func TestDialerSendsOnlyItsGreetingToProtocol1(t *testing.T) {
+	x, y := net.Pipe()
+	received := make(chan []byte)
+	go func() {
+		go y.Write(append([]byte("evald\x01\x01"), bytes.Repeat([]byte{9}, 32+proofSize)...))
+		all, _ := io.ReadAll(y)
+		received <- all
+	}()
+	_, err := key(t, "s").authenticate(t.Context(), x, "", true)
+	x.Close()
+	if err == nil || !strings.Contains(err.Error(), "older evald") {
+		t.Errorf("the handshake ended with %v, want a refusal of an older evald", err)
 	}
-	for i, tt := range []struct {
-		dialer, listener *handshaker
-		want             string
-	}{
-		{current, current, "*tls.Conn"}, {current, strict, "*tls.Conn"}, {strict, current, "*tls.Conn"},
-		{current, old, "*peer.records"}, {old, current, "*peer.records"},
-		{strict, old, errLegacy.why}, {old, strict, errLegacy.why},
-	} {
-		x, y := net.Pipe()
-		a, _, errA, errB := meet(x, y, tt.dialer, tt.listener)
-		got := fmt.Sprint(errA, errB)
-		if errA == nil && errB == nil {
-			got = fmt.Sprintf("%T", a.stream)
-		}
-		if !strings.Contains(got, tt.want) {
-			t.Errorf("case %d: %s, want %s", i, got, tt.want)
-		}
+	if got := <-received; len(got) != greetingSize {
+		t.Errorf("the dialer sent %d bytes, want only the %d of its greeting", len(got), greetingSize)
 	}
 }
 
-// Altered greetings must not make two current nodes connect by the legacy protocol.
+func TestProcessesDeriveDifferentKeys(t *testing.T) {
+	if bytes.Equal(key(t, "s").keys.own, key(t, "s").keys.own) {
+		t.Error("two processes derive the same key")
+	}
+}
+
+// Altered greetings must not make two current nodes connect by an older protocol.
 func TestNoDowngrade(t *testing.T) {
 	alter := func(p []byte) []byte {
 		if len(p) == greetingSize {
-			p[len(magic)+1] = legacyProtocol
+			p[len(magic)+1] = sessionProtocol
 		}
 		return p
 	}

@@ -2,8 +2,8 @@ package peer
 
 import (
 	"bufio"
+	"crypto/tls"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"slices"
@@ -17,7 +17,7 @@ type secured struct {
 	net.Conn               // the TCP connection, for addresses, deadlines and Close
 	version  byte          // of the protocol
 	keys     *keyring      // of the secret that both ends have proved
-	stream   io.ReadWriter // plaintext: a *tls.Conn over socket, or *records
+	stream   *tls.Conn     // over socket
 	reader   *bufio.Reader // of stream
 	socket   socket
 	sealed   []byte          // ciphertext taken from socket,

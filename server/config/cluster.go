@@ -9,8 +9,6 @@ func cluster(v *Values) []Parameter {
 			Summary: "A second secret, for a rotation: accepted too, and tried if a node refuses cluster-secret. Hidden from CONFIG GET."},
 		{Name: "cluster-port", Default: "0", Value: Int{To: &v.ClusterPort, Max: 65535}, Mode: Immutable,
 			Summary: "With --cluster or --shards: the port for other nodes; 0 for the one in --cluster, or else port + 10000."},
-		{Name: "cluster-legacy-handshake", PerNode: true, Default: "yes", Value: Bool{&v.ClusterLegacyHandshake}, Mode: Immutable,
-			Summary: "Allows connections with nodes of evald 0.1, which lack the TLS handshake. Set it to no once all are upgraded."},
 		{Name: "cluster-announce-ip", PerNode: true, Default: "", Value: Text{&v.ClusterAnnounceIP},
 			Summary: "With --shards and without --cluster: the address or name at which clients and other machines reach this one."},
 		{Name: "cluster-reads", Default: "lease", Value: Enum{&v.ClusterReads, []string{"lease", "quorum"}},

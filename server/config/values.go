@@ -33,7 +33,6 @@ type Values struct {
 	ReplicaPriority                              int
 	ClusterVote                                  bool
 	SentinelMasterNames                          string
-	ClusterLegacyHandshake                       bool
 	ClusterPort, SentinelPort                    int
 
 	TLS TLS
