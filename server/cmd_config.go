@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -96,12 +97,18 @@ func (cc *configCommands) get(x *command.Ctx) error {
 			cc.ks.DependOn(cc.ks.KindTurn(namedrow.Search))
 		}
 		value := cmp.Or(override, found[name].Value.String())
-		if found[name].Secret && value != "" {
+		if value != "" && (found[name].Secret || found[name].Credential && !maySetParameters(x)) {
 			value = redact.Text
 		}
 		x.Reply.BulkString(value)
 	}
 	return nil
+}
+
+// maySetParameters reports whether the client of x may run CONFIG SET.
+func maySetParameters(x *command.Ctx) bool {
+	set := x.Env.Table.FindDeclared([]byte("config|set"))
+	return set != nil && disclose.Permitted(x, set, []byte("config"), []byte("set"))
 }
 
 // change is one parameter of a CONFIG SET.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,5 +56,32 @@ func TestSecretsAreNowhere(t *testing.T) {
 		if at := strings.Index(text, "s3cret"); at >= 0 {
 			t.Errorf("%s shows the password: %s", where, text[max(0, at-100):at+6])
 		}
+	}
+}
+
+func TestConfigGetHidesSecrets(t *testing.T) {
+	own := []string{"cluster-secret", "cluster-secret-alternate", "http-password", "trace-headers", "archive-s3-access-key",
+		"archive-s3-secret-key", "archive-s3-session-token"}
+	ofRedis := []string{"requirepass", "masterauth", "primaryauth", "masteruser", "tls-key-file-pass", "tls-client-key-file-pass"}
+	s := startServer(t, func(o *Options) {
+		for _, name := range slices.Concat(own, ofRedis) {
+			o.Config[name] = "s3cret"
+		}
+	})
+	admin, reader := newWire(t, s.Dial()), newWire(t, s.Dial())
+	admin.expect("AUTH s3cret", "OK")
+	admin.expect("ACL SETUSER reader on >pw +config|get", "OK")
+	reader.expect("AUTH reader pw", "OK")
+	for _, name := range slices.Concat(own, ofRedis) {
+		reader.expect("CONFIG GET "+name, `["`+name+`" "(redacted)"]`)
+	}
+	if all := reader.do("CONFIG GET *"); strings.Contains(all, "s3cret") {
+		t.Errorf("CONFIG GET * shows a secret: %s", all)
+	}
+	for _, name := range own {
+		admin.expect("CONFIG GET "+name, `["`+name+`" "(redacted)"]`)
+	}
+	for _, name := range ofRedis {
+		admin.expect("CONFIG GET "+name, `["`+name+`" "s3cret"]`)
 	}
 }

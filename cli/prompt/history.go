@@ -91,7 +91,7 @@ func hasSecret(text string) bool {
 	case "acl":
 		return args[1] == "setuser"
 	case "config", "sentinel":
-		return has("pass", "auth", "secret") && has("set")
+		return has("pass", "auth", "secret", "token", "access-key", "headers") && has("set")
 	}
 	return false
 }

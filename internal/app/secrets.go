@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unsafe"
+
+	"github.com/evald/evald/server/config"
 )
 
 // hideSecrets removes passwords from what ps shows of this process, and returns the arguments as they were. ps reads the
@@ -16,11 +18,11 @@ func hideSecrets(args []string) []string {
 	}
 	for i, a := range own {
 		from, to := 0, 0
-		if m := secretParameter.FindStringSubmatchIndex(a); m != nil {
-			from, to = m[1], len(a) // requirepass=secret, --pass=secret, "--requirepass secret"
+		if at := secretAt(a); at > 0 {
+			from, to = at, len(a) // requirepass=secret, --pass=secret, "--requirepass secret"
 		} else if m := userWithPassword.FindStringSubmatchIndex(a); m != nil {
 			from, to = m[3], len(a) // "--user name on >secret"
-		} else if i > 0 && secretParameter.FindString(own[i-1]+"=") == own[i-1]+"=" {
+		} else if i > 0 && secretAt(own[i-1]+"=") == len(own[i-1])+1 {
 			to = len(a) // --requirepass secret, -a secret
 		} else if slices.ContainsFunc(own[max(0, i-2):i], isAuth) || strings.HasPrefix(a, ">") {
 			to = len(a) // AUTH secret, HELLO 3 AUTH name secret, ACL SETUSER name >secret
@@ -37,16 +39,22 @@ func hideSecrets(args []string) []string {
 	return own
 }
 
+// secretAt returns where the value begins in an argument that names a secret and gives its value, or else 0.
+func secretAt(a string) int {
+	if m := anyParameter.FindStringSubmatch(a); m != nil && config.IsSecret(m[1]) {
+		return len(m[0])
+	}
+	return len(passwordFlag.FindString(a))
+}
+
 // isAuth reports whether a is a word of Redis's commands behind which a password stands, or a name and a password.
 func isAuth(a string) bool { return strings.EqualFold(a, "auth") || strings.EqualFold(a, "auth2") }
 
 func isSetUser(a string) bool { return strings.EqualFold(a, "setuser") }
 
 var (
-	// TestEverySecretParameterIsHidden compares these names with the declared parameters and their aliases.
-	secretParameter = regexp.MustCompile(`(?i)^(--?a|--?pass|(--?set=)?(--)?` +
-		`(requirepass|(master|primary)auth|cluster-secret(-alternate)?|http-password|trace-headers|tls-(client-)?key-file-pass|` +
-		`archive-s3-(access-key|secret-key|session-token)))[=\s]`)
+	passwordFlag     = regexp.MustCompile(`(?i)^--?(a|pass)[=\s]`)
+	anyParameter     = regexp.MustCompile(`(?i)^(?:--?set=)?(?:--)?([\w-]+)[=\s]`)
 	userWithPassword = regexp.MustCompile(`(?is)^((?:--?set=)?(?:--)?user[=\s]).*[\s'"][<>]`)
 	secretInURL      = regexp.MustCompile(`://[^:@/]*:([^/]*)@`) // up to the last @, as url.Parse reads it
 )

@@ -3,8 +3,8 @@ package config
 // cluster declares the parameters of a server that is a member of a cluster.
 func cluster(v *Values) []Parameter {
 	return []Parameter{
-		{Name: "cluster-secret", Default: "", Value: Text{&v.ClusterSecret}, Mode: Immutable,
-			Summary: "The shared secret with which cluster nodes authenticate each other. Defaults to requirepass."},
+		{Name: "cluster-secret", Default: "", Value: Text{&v.ClusterSecret}, Mode: Immutable, Secret: true,
+			Summary: "The shared secret with which cluster nodes authenticate each other. Defaults to requirepass. Hidden from CONFIG GET."},
 		{Name: "cluster-secret-alternate", PerNode: true, Value: Text{&v.ClusterSecretAlternate}, Mode: Immutable, Secret: true,
 			Summary: "A second secret, for a rotation: accepted too, and tried if a node refuses cluster-secret. Hidden from CONFIG GET."},
 		{Name: "cluster-port", Default: "0", Value: Int{To: &v.ClusterPort, Max: 65535}, Mode: Immutable,

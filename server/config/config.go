@@ -25,6 +25,8 @@ type Parameter struct {
 	Hidden  bool   // CONFIG GET shows the parameter by its full name only
 	Secret  bool   // CONFIG GET does not show the value
 	Summary string // one sentence
+	// Credential marks a secret that Redis shows. CONFIG GET shows it only to users who may also run CONFIG SET, and so replace it.
+	Credential bool
 	// NoEffect says why this server has nothing to do for the parameter. The parameter is accepted, checked,
 	// kept and shown all the same: configuration files, clients and test suites that name it go on. It is
 	// empty for a parameter that is in force.

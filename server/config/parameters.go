@@ -58,7 +58,7 @@ func network(v *Values) []Parameter {
 func users(v *Values) []Parameter {
 	localOrNot := []string{"no", "yes", "local"}
 	return []Parameter{
-		{Name: "requirepass", Default: "", Value: Text{&v.RequirePass},
+		{Name: "requirepass", Default: "", Value: Text{&v.RequirePass}, Credential: true,
 			Summary: "The default user's password."},
 		{Name: "aclfile", Default: "", Value: Text{&v.ACLFile}, Mode: Immutable,
 			Summary: "The file that ACL LOAD reads and ACL SAVE writes."},

@@ -9,8 +9,9 @@ func web(v *Values) []Parameter {
 			Summary: "The addresses of the HTTP port; * is every address. An extension."},
 		{Name: "http-hosts", PerNode: true, Default: "", Value: List{To: &v.HTTPHosts}, Mode: Immutable,
 			Summary: "Host names that the HTTP port accepts, besides localhost, this machine's name and IP addresses. An extension."},
-		{Name: "http-password", Default: "", Value: Text{&v.HTTPPassword}, Mode: Immutable,
-			Summary: "Protects /metrics and the profiles, as a basic-auth password or bearer token; empty for none. An extension."},
+		{Name: "http-password", Default: "", Value: Text{&v.HTTPPassword}, Mode: Immutable, Secret: true,
+			Summary: "Protects /metrics and the profiles, as a basic-auth password or bearer token; empty for none. " +
+				"Hidden from CONFIG GET. An extension."},
 		{Name: "http-tls", Default: "no", Value: Bool{&v.HTTPTLS}, Mode: Immutable,
 			Summary: "Enables TLS on the HTTP port, using tls-cert-file. Client certificates are not required. An extension."},
 		{Name: "http-pprof", Default: "no", Value: Bool{&v.HTTPProfile}, Mode: Immutable,

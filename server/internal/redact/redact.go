@@ -1,7 +1,10 @@
 // Package redact finds the arguments of a command that must not be shown.
 package redact
 
-import "github.com/evald/evald/command"
+import (
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/config"
+)
 
 // Text stands for a secret argument wherever commands are shown.
 const Text = "(redacted)"
@@ -20,7 +23,7 @@ func IsSecret(spec *command.Spec, args [][]byte, i int) bool {
 	case "acl|setuser":
 		return i > 1
 	case "config|set":
-		return i > 2 && i%2 == 1 && secretParam(args[i-1])
+		return i > 2 && i%2 == 1 && config.IsSecret(string(args[i-1]))
 	}
 	return false
 }
@@ -43,17 +46,6 @@ func followsAuth(options [][]byte, i, n int) bool {
 			if i <= k {
 				return true
 			}
-		}
-	}
-	return false
-}
-
-func secretParam(name []byte) bool {
-	for _, s := range []string{"requirepass", "cluster-secret", "http-password", "masterauth", "masteruser", "tls-key-file-pass",
-		"tls-client-key-file-pass", "trace-headers", "primaryauth", "primaryuser", "archive-s3-access-key", "archive-s3-secret-key",
-		"archive-s3-session-token", "cluster-secret-alternate"} {
-		if command.EqualFold(name, s) {
-			return true
 		}
 	}
 	return false

@@ -37,7 +37,7 @@ func (sh *Shard) inspect(x *command.Ctx) error {
 	r := recovery.Report{Number: sh.network.Self(), Databases: x.KS.Databases()}
 	switch {
 	case len(x.Args) == 3 && x.Is(2, "catalog"):
-		if err := requirePermissions(x, "acl|list", "config|get", "function|dump", "script|show"); err != nil {
+		if err := requirePermissions(x, "acl|list", "config|get", "config|set", "function|dump", "script|show"); err != nil {
 			return err
 		}
 		r.Rows = sh.catalog.dump()
