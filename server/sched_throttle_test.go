@@ -254,7 +254,9 @@ func TestLargeCommandOfAClientThatResets(t *testing.T) {
 // TestArgumentsOfAClientThatIsClosed: a long script goes on when its client is closed. Meanwhile nobody else gets the memory of its
 // arguments, which the slow log shows in the end.
 func TestArgumentsOfAClientThatIsClosed(t *testing.T) {
-	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0"; o.Config["script-concurrency"] = "yes" })
+	s := startServer(t, func(o *Options) {
+		o.Addr, o.Config["script-concurrency"], o.Config["slowlog-log-slower-than"] = "127.0.0.1:0", "yes", "0"
+	})
 	script, other := newWire(t, dialNet(t, s.Addr())), newWire(t, dialNet(t, s.Addr()))
 	source := []byte("local t = 0 " + untilGo)
 	script.sendArgs([]byte("EVAL"), source, []byte("0"), bytes.Repeat([]byte("a"), 3<<20))
