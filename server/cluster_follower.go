@@ -96,6 +96,8 @@ func (s *Server) becomeLeader() {
 	s.group.lead()
 	if s.shards.Enabled() {
 		s.shards.Lead()
+	} else {
+		s.ownUnit(func() { s.acl.Reconcile(true) })
 	}
 	s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 }
@@ -157,11 +159,12 @@ func (s *Server) repair() error {
 	if !ok {
 		return errors.ErrUnsupported
 	}
-	began := time.Now()
+	began, behind := time.Now(), s.acl.Behind
 	s.setLeads(false)
 	if err := s.apply(store.Repair); err != nil {
 		return err
 	}
+	s.acl.Behind = behind // the cluster has not replaced a requirepass that it never committed
 	s.acknowledge()
 	s.opts.Log.Info("discarded uncommitted changes", "took", time.Since(began).Round(time.Millisecond))
 	return nil

@@ -202,7 +202,7 @@ func (cc *configCommands) changes(x *command.Ctx) ([]change, error) {
 			return nil, errNotSet(name, config.Error("can't set immutable config"))
 		case p.Mode == config.Protected && !allowsProtected(x.Client, cc.config.EnableProtected):
 			return nil, errNotSet(name, config.Error("can't set protected config"))
-		case p.Name == "requirepass" && cc.member.sharesUsers() && cc.acl.InFile["default"]:
+		case p.Name == "requirepass" && cc.member.sharesUsers() && cc.acl.InFile("default"):
 			return nil, errNotSet(name, config.Error("a file defines the default user: change the password there, on every node"))
 		case slices.ContainsFunc(list, func(c change) bool { return c.givenName == name }):
 			return nil, errNotSet(name, config.Error("duplicate parameter"))

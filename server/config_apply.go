@@ -50,7 +50,7 @@ func (o *Options) Parameters() (*config.Table, error) {
 func checkDirectives(given []config.Setting, t *config.Table) (bad error) {
 	s := &Server{table: Commands()}
 	s.env.Table = s.table
-	s.acl.Registry = account.Registry{Config: t, Env: &s.env, Users: acl.Users{}, InFile: map[string]bool{}}
+	s.acl.Registry = account.Registry{Config: t, Env: &s.env, Users: acl.Users{}}
 	for _, v := range given {
 		switch v.Name {
 		case "user":

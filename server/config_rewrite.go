@@ -40,8 +40,9 @@ func (cc *configCommands) rewriteFile(path string) (err error) {
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	if p := cc.config.Find("requirepass"); cc.member.store != nil && cc.config.ClusterSecret == "" {
-		p.Rewritten = &p.Start // the nodes authenticate each other with it, and the store has the clients' password
+	if p := cc.config.Find("requirepass"); cc.member.sharesUsers() {
+		// The store has the clients' password. Another value would count as a change at this node's next start, and may be the secret.
+		p.Rewritten = &p.Start
 	}
 	draft := cc.sources.Edit(string(old), func(t *config.Table, v config.Setting) error {
 		if v.Name == "loadmodule" {
@@ -52,6 +53,9 @@ func (cc *configCommands) rewriteFile(path string) (err error) {
 	text, err := draft.Text(cc.config, append(cc.renames.without(draft.Renames).lines(), cc.acl.UserLines(draft)...))
 	if err == nil {
 		cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
+	}
+	if err == nil {
+		cc.acl.Rewritten(cc.sources.After(text))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/account"
 )
 
 // paramRows is the prefix of the rows of parameters. A row is 'P' and the name, with the value as text.
@@ -27,6 +28,9 @@ type storedParams struct {
 }
 
 func (sp *storedParams) Row(name []byte) ([]byte, bool) {
+	if string(name) == account.BasisRow {
+		return sp.acl.Basis()
+	}
 	p := sp.config.Find(string(name[1:]))
 	if p == nil || !p.Stored {
 		return nil, false
@@ -49,7 +53,7 @@ func (m *member) sharesUsers() bool { return m.store != nil || m.shards != nil }
 
 // logOverride warns if the cluster's value differs from this node's configuration. Values may be secret.
 func (sp *storedParams) logOverride(p *config.Parameter) {
-	if p.Given && p.Value.String() != p.Start {
+	if p.Given && p.Value.String() != p.Start && p.Name != "requirepass" { // that has WarnOfOverride
 		sp.log.Warn("The cluster's value overrides this node's configuration; change it with CONFIG SET", "name", p.Name)
 	}
 }
@@ -57,6 +61,10 @@ func (sp *storedParams) logOverride(p *config.Parameter) {
 // LoadRow sets a parameter. Flags, variables and the configuration file take precedence, unless the parameter is
 // replicated. A value that is refused has no effect.
 func (sp *storedParams) LoadRow(name, value []byte) error {
+	if string(name) == account.BasisRow {
+		sp.acl.SetBasis(value)
+		return nil
+	}
 	p := sp.config.Expect(string(name[1:]))
 	switch {
 	case p == nil || p.Mode == config.Immutable:
@@ -73,7 +81,7 @@ func (sp *storedParams) LoadRow(name, value []byte) error {
 	}
 	sp.logOverride(p)
 	// The password is set at once, because the default user's own row comes later and wins.
-	if p.Name == "requirepass" && !sp.acl.InFile["default"] {
+	if p.Name == "requirepass" && !sp.acl.InFile("default") {
 		return sp.acl.ApplyRequirePass()
 	}
 	return nil
@@ -82,6 +90,10 @@ func (sp *storedParams) LoadRow(name, value []byte) error {
 // SetRow takes a value that CONFIG SET has given the cluster. The password comes with the row of the default user,
 // except with an aclfile: users have no rows then.
 func (sp *storedParams) SetRow(name, value []byte) {
+	if string(name) == account.BasisRow {
+		sp.acl.SetBasis(value)
+		return
+	}
 	p := sp.config.Expect(string(name[1:]))
 	switch {
 	case p == nil || p.Mode == config.Immutable:
@@ -90,7 +102,7 @@ func (sp *storedParams) SetRow(name, value []byte) {
 		p.Stored = true
 		sp.change(p, string(value))
 		sp.logOverride(p)
-		if p.Name == "requirepass" && sp.config.ACLFile != "" && !sp.acl.InFile["default"] {
+		if p.Name == "requirepass" && sp.config.ACLFile != "" && !sp.acl.InFile("default") {
 			sp.acl.Update("default", func() { sp.acl.DefaultUser.SetPassword(sp.config.RequirePass) })
 		}
 	}
@@ -98,6 +110,10 @@ func (sp *storedParams) SetRow(name, value []byte) {
 
 // DropRow gives the parameter its value at start again.
 func (sp *storedParams) DropRow(name []byte) {
+	if string(name) == account.BasisRow {
+		sp.acl.SetBasis(nil)
+		return
+	}
 	p := sp.config.Find(string(name[1:]))
 	if p == nil || !p.Stored {
 		return

@@ -193,7 +193,7 @@ func TestConfigFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"# a comment\n", "maxmemory 0\n", "slowlog-max-len 7\n", "user bob on #", "user default on nopass ~* &* +@all\n"} {
+	for _, line := range []string{"# a comment\n", "maxmemory 0\n", "slowlog-max-len 7\n", "user bob on #"} {
 		if !strings.Contains(string(written), line) {
 			t.Errorf("%q is not in\n%s", line, written)
 		}

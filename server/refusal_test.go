@@ -191,9 +191,7 @@ func TestLoginThatGotLoadingLeavesNoUser(t *testing.T) {
 		s.env.Loading = true
 		s.execute(s.clients.all[0], bytes.Fields([]byte("AUTH ann pw")))
 		s.env.Loading = false
-		if err := s.acl.loaded(); err != nil {
-			t.Error(err)
-		}
+		s.acl.loaded()
 	})
 	w.reads("-LOADING Redis is loading the dataset in memory")
 	w.expect("DEL k", "-NOAUTH Authentication required.")

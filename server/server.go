@@ -460,8 +460,8 @@ func (s *Server) load() error {
 	if s.store == nil {
 		s.acl.Reading = false
 		s.ks.OpenGate()
-		if err := s.acl.loaded(); err != nil || !s.opts.RDBFile {
-			return err
+		if s.acl.loaded(); !s.opts.RDBFile {
+			return nil
 		}
 		return s.loadRDB()
 	}
@@ -491,9 +491,7 @@ func (s *Server) load() error {
 	s.params.loaded()
 	s.memory.sizeStore()
 	s.params.takeSettings()
-	if err := s.acl.loaded(); err != nil {
-		return err
-	}
+	s.acl.loaded()
 	s.scripts.Loaded()
 	s.passShownTimes()
 	s.acl.Reading, s.env.Loading = false, false

@@ -246,15 +246,16 @@ func (h *shardHost) SharesParameter(p *config.Parameter) bool { return h.member.
 func (h *shardHost) FlushScripts()                            { h.scripts.FlushScripts() }
 
 func (h *shardHost) DefaultUser() (rules string, inFile bool) {
-	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile["default"]
+	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile("default")
 }
 
-func (h *shardHost) Updated(full bool) error {
+func (h *shardHost) ReconcileUsers(ownsCatalog bool) { h.acl.Reconcile(ownsCatalog) }
+
+func (h *shardHost) Updated(full bool) {
 	h.scripts.Changed()
-	if full && h.acl.DefaultUser.NoPass() {
-		return h.acl.StartRequirePass()
+	if full {
+		h.acl.Protect()
 	}
-	return nil
 }
 
 func (h *shardHost) Admitted() {

@@ -24,10 +24,14 @@ func (ac *accounts) RowChanged()       { ac.member.changesSettings() }
 
 // loaded puts the users into effect after the store has been read. Clients that connected meanwhile
 // must give the password, unless they have given one that is still valid.
-func (ac *accounts) loaded() error {
-	if err := ac.StartRequirePass(); err != nil {
-		return err
+func (ac *accounts) loaded() {
+	ac.Loaded()
+	if !ac.SharesUsers() { // otherwise the leader does this
+		ac.KS.Begin(false)
+		ac.Reconcile(true)
+		ac.endUnit(nil, output.Mark{})
 	}
+	ac.WarnOfOverride()
 	u := ac.DefaultUser
 	for _, c := range ac.clients.all {
 		if c.User == u && !u.Open() {
@@ -38,8 +42,6 @@ func (ac *accounts) loaded() error {
 		}
 		c.Password, c.MustLogIn = "", false
 	}
-	ac.DropOverridden(func() { ac.endUnit(nil, output.Mark{}) })
-	return nil
 }
 
 // userIn returns the user whose permissions apply to a call: the client's, or the owner of the function that makes it.

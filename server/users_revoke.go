@@ -53,6 +53,13 @@ func (ac *accounts) RevokeLogins(u *acl.User) {
 	}
 }
 
+// DefaultUserDigest identifies what a "user" line or the aclfile says about the default user. It is "" if neither defines that user.
+// Any goroutine may call it.
+func (s *Server) DefaultUserDigest() (digest string) {
+	s.Do(func() { digest = s.acl.Defined("default") })
+	return digest
+}
+
 // LoginRules returns the ACL rules of a user that can log in with the password, or "". It adds nothing to ACL LOG. known is false if the
 // server has ended, or if it may yet learn of that login from its store or its leader. Any goroutine may call it.
 func (s *Server) LoginRules(user, password string) (rules string, known bool) {

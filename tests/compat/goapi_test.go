@@ -37,12 +37,14 @@ func TestAPIDiff(t *testing.T) {
 	apidiff := filepath.Join(t.TempDir(), "apidiff")
 	run(t, root, "go", "build", toolModule, "-o", apidiff, "golang.org/x/exp/cmd/apidiff")
 	exportAPI(t, apidiff, root, current)
+	corrections := parseFacts(readFile(t, "testdata/corrections/go.txt"))
 	for i, release := range all {
 		report := run(t, root, apidiff, "-m", "-incompatible", releasedAPI(t, apidiff, release), current)
 		for _, change := range lines(report) {
 			name, what, _ := strings.Cut(change, ": ")
 			switch {
 			case private.MatchString(name), onlyMoved(what):
+			case what == "removed" && corrections[strings.TrimPrefix(name, "- ./")] == "withdrawn":
 			case strings.HasPrefix(what, "value changed") && (versions.MatchString(name) || isProse(what)):
 			case i < len(all)-1 && what != "removed": // where releases contradict, the newest stands
 			default:

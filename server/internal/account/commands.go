@@ -3,6 +3,7 @@ package account
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"maps"
 	"os"
 	"strings"
 
@@ -214,6 +215,9 @@ func (ac *Registry) aclDelUser(x *command.Ctx) error {
 		if u := ac.Users[string(a)]; u != nil {
 			ac.TouchUser(u.Name)
 			delete(ac.Users, u.Name)
+			if !ac.InFile(u.Name) {
+				delete(ac.stored, u.Name)
+			}
 			ac.Host.DropUser(u)
 			n++
 		}
@@ -380,7 +384,11 @@ func (ac *Registry) aclSave(x *command.Ctx) error {
 	if ac.Config.ACLFile == "" {
 		return errNoACLFile
 	}
-	text := strings.Join(ac.Users.StoredLines(), "\n") + "\n"
+	users := maps.Clone(ac.Users)
+	if ac.isReplicated("default") {
+		delete(users, "default")
+	}
+	text := strings.Join(users.StoredLines(), "\n") + "\n"
 	var err error
 	path := ac.Config.ACLFile
 	ac.UseFile(func() { err = config.WriteFile(path, []byte(text)) })
@@ -388,6 +396,9 @@ func (ac *Registry) aclSave(x *command.Ctx) error {
 		ac.Log.Warn("ACL SAVE failed", "file", ac.Config.ACLFile, "error", err)
 		return command.Error("ERR There was an error trying to save the ACLs. " +
 			"Please check the server logs for more information")
+	}
+	if users, err := ac.parseACLFile([]byte(text), nil); err == nil {
+		ac.saved(definitions(users), ac.password)
 	}
 	x.Reply.Status("OK")
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -15,8 +16,8 @@ import (
 	"github.com/evald/evald/server/internal/listen"
 )
 
-// At a start, users come from the "user" lines of the configuration or from the aclfile. The store has the
-// other users, which ACL SETUSER made. If both know a user, the file wins and the user's row is removed.
+// At a start, users come from the "user" lines of the configuration or from the aclfile, and then from the store. precedence.go decides
+// between the two.
 
 // Define keeps a "user" line until the command table exists.
 func (ac *Registry) Define(v config.Setting) error {
@@ -33,9 +34,18 @@ func (ac *Registry) LoadUsers() error {
 	ac.DefaultUser = ac.NewDefaultUser()
 	ac.Users = acl.Users{"default": ac.DefaultUser}
 	ac.lastSet = map[string][sha256.Size]byte{}
-	ac.InFile, ac.Refused, ac.Reading = map[string]bool{}, map[string]error{}, true
+	ac.Refused, ac.Reading = map[string]error{}, true
+	ac.precedence = precedence{basis: url.Values{}, stored: map[string]bool{}}
+	if ac.Config.Find("requirepass").Given {
+		ac.password = ac.Config.RequirePass
+	}
 	if ac.Config.ACLFile == "" {
-		return ac.LoadUserLines()
+		err := ac.LoadUserLines()
+		// As in Redis, the line's passwords win over requirepass. That of --set or a variable wins over the line.
+		if ac.password != "" && (ac.Flags["requirepass"] != "" || ac.DefaultUser.NoPass()) {
+			ac.DefaultUser.SetPassword(ac.password)
+		}
+		return err
 	}
 	if len(ac.lines) > 0 {
 		return fmt.Errorf(`%s: "user" lines and an aclfile cannot be combined`, ac.lines[0].Where)
@@ -44,24 +54,22 @@ func (ac *Registry) LoadUsers() error {
 	if err != nil {
 		return ac.Config.Blame("aclfile", err)
 	}
-	for name := range users {
-		ac.InFile[name] = true
-	}
 	ac.replaceUsers(users)
 	return nil
 }
 
 // LoadUserLines makes each user from its line alone. Every user starts without rights, the default user too.
 func (ac *Registry) LoadUserLines() (bad error) {
+	ac.defined = map[string]string{}
 	for _, v := range ac.lines {
 		u, err := userFromLine(ac.parser(), v.Words)
-		if ac.InFile[u.Name] {
+		if ac.InFile(u.Name) {
 			bad = errors.Join(bad, fmt.Errorf("%s: user %s: another line defines this user", v.Where, u.Name))
 		}
 		if err != nil {
 			bad = errors.Join(bad, fmt.Errorf("%s: user %s: %w", v.Where, u.Name, err))
 		}
-		ac.InFile[u.Name] = true
+		ac.defined[u.Name] = lineDigest(v.Words)
 		ac.Users.Put(u)
 	}
 	return bad
@@ -75,6 +83,18 @@ func userFromLine(parser acl.Parser, words []string) (*acl.User, error) {
 		rules = append([]string{"reset"}, rules...) // as Redis does: ACL LIST shows it
 	}
 	return u, parser.Apply(u, rules)
+}
+
+// lineDigest identifies a "user" line by its name and rules.
+func lineDigest(words []string) string { return digest(strings.Join(words, " ")) }
+
+// definitions identifies each user of an aclfile.
+func definitions(users acl.Users) map[string]string {
+	defined := map[string]string{}
+	for name, u := range users {
+		defined[name] = digest(u.StoredRules())
+	}
+	return defined
 }
 
 // parseACLFile returns the users of the aclfile, from the result of reading it.
@@ -101,31 +121,6 @@ func (ac *Registry) ApplyRequirePass() error {
 	return nil
 }
 
-// StartRequirePass puts the requirepass of this start into effect. It wins over the stored password of the
-// default user. It loses against a file that names this user, as in Redis. If it comes from a flag or
-// variable, it wins over a "user" line too. In a cluster the stored password wins. A stored user without a
-// password does not, unless CONFIG SET removed it: adding requirepass must never leave a node open.
-func (ac *Registry) StartRequirePass() error {
-	u, password := ac.DefaultUser, ac.Config.RequirePass
-	given := ac.Flags["requirepass"] != "" && ac.Config.ACLFile == ""
-	switch {
-	case password == "" || !ac.Config.Find("requirepass").Given:
-	case ac.Refused[u.Name] != nil: // the operator can always log in
-		delete(ac.Refused, u.Name)
-		*u = *ac.NewDefaultUser()
-	case ac.Host.SharesUsers() && !ac.InFile["default"] && (!u.NoPass() || ac.Config.Find("requirepass").Stored):
-		if !u.Accepts([]byte(password)) {
-			ac.Log.Warn("The cluster's default user overrides this node's configuration; change it with ACL SETUSER",
-				"name", "requirepass")
-		}
-	case given || !ac.InFile["default"]:
-		return ac.ApplyRequirePass()
-	case u.Open() || !u.Accepts([]byte(password)):
-		ac.Log.Warn("requirepass has no effect: the configuration defines the default user's password elsewhere")
-	}
-	return nil
-}
-
 // UserLines returns the "user" lines of the main file. It has none if the users are in the aclfile.
 func (ac *Registry) UserLines(draft *config.Draft) (lines []string) {
 	if ac.Config.ACLFile != "" {
@@ -133,14 +128,14 @@ func (ac *Registry) UserLines(draft *config.Draft) (lines []string) {
 	}
 	implied := ac.impliedUsers(draft)
 	for _, name := range slices.Sorted(maps.Keys(implied)) {
-		if ac.Users[name] == nil || name != "default" && ac.Host.SharesUsers() && !ac.InFile[name] {
+		if ac.Users[name] == nil || name != "default" && ac.isReplicated(name) {
 			lines = append(lines, "user "+config.Quote(name)+" "+config.Deleted+"\n")
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ac.Users)) {
 		rules := ac.Users[name].StoredRules()
-		if rules == implied[name] || ac.Host.SharesUsers() && !ac.InFile[name] {
-			continue // a line would hide later changes to the included file, or to the replicated user
+		if rules == implied[name] || ac.isReplicated(name) {
+			continue // a line would hide later changes to requirepass, the included file or the replicated user
 		}
 		line := "user " + config.Quote(name)
 		for rule := range strings.SplitSeq(rules, " ") {
@@ -151,10 +146,29 @@ func (ac *Registry) UserLines(draft *config.Draft) (lines []string) {
 	return lines
 }
 
-// impliedUsers returns the rules of the users that included files decide about, by name.
+// isReplicated reports whether a user comes from the cluster, and so belongs in no node's file.
+func (ac *Registry) isReplicated(name string) bool { return ac.Host.SharesUsers() && !ac.InFile(name) }
+
+// Rewritten is called after CONFIG REWRITE, with the settings that the next start will have.
+func (ac *Registry) Rewritten(next []config.Setting) {
+	defined, password := map[string]string{}, ""
+	for _, v := range next {
+		if words := v.Arguments(); v.Name == "user" && len(words) > 0 {
+			defined[words[0]] = lineDigest(words)
+		} else if v.Name == "requirepass" {
+			password = strings.Join(v.Words, " ")
+		}
+	}
+	if ac.Config.ACLFile != "" {
+		defined = ac.defined
+	}
+	ac.saved(defined, password)
+}
+
+// impliedUsers returns the rules of the users that need no line in the main file, by name.
 func (ac *Registry) impliedUsers(draft *config.Draft) map[string]string {
 	implied := map[string]string{}
-	if draft.HasIncludes && !ac.InFile["default"] { // through requirepass
+	if !ac.InFile("default") { // through requirepass
 		implied["default"] = ac.NewDefaultUser().StoredRules()
 	}
 	parser := ac.parser()

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -49,9 +51,8 @@ type Registry struct {
 	DefaultUser *acl.User // the user of a new connection
 	Denials     acl.Log
 
-	lines    []config.Setting // the configuration's "user" lines
-	InFile   map[string]bool  // the users that these lines or the aclfile define
-	replaced []string         // users with a row in the store whom a file defines too
+	lines []config.Setting // the configuration's "user" lines
+	precedence
 	// Reading is set while rules come from a file or the store. Such a rule may name a command whose library is loaded later.
 	Reading bool
 	Refused map[string]error // users whose stored rules were refused: they are off
@@ -74,10 +75,22 @@ func (ac *Registry) Owner(name string) *acl.User {
 	return ac.parser().NewUser(name)
 }
 
-// replaceUsers makes these the only users.
+// replaceUsers makes the users of the aclfile the only ones. A default user who is not in the file, and was not before, stays as it is.
 func (ac *Registry) replaceUsers(users acl.Users) {
-	if users["default"] == nil {
+	keepsDefault := users["default"] == nil && !ac.InFile("default")
+	ac.defined = definitions(users)
+	switch u := users["default"]; {
+	case keepsDefault:
+		users["default"] = ac.DefaultUser
+	case u == nil:
 		users["default"] = ac.NewDefaultUser()
+	case u.NoPass():
+		u.SetPassword(ac.Config.RequirePass)
+	}
+	for _, name := range slices.Sorted(maps.Keys(ac.stored)) {
+		if name != "default" || !keepsDefault {
+			ac.forget(name)
+		}
 	}
 	ac.Changed()
 	for _, u := range ac.Users.Replace(users) {
@@ -94,7 +107,7 @@ func (ac *Registry) checkReplicated(name string) error {
 	case !ac.Host.SharesUsers():
 	case ac.Config.ACLFile != "":
 		return command.Error("ERR users in an aclfile are not replicated: edit the file and run ACL LOAD on every node")
-	case ac.InFile[name]:
+	case ac.InFile(name):
 		return command.Error("ERR users in the configuration file are not replicated: " +
 			"edit or remove the user's line on every node, and restart it")
 	}

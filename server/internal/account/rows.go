@@ -8,13 +8,13 @@ import (
 )
 
 // Rows is the prefix of the rows that keep the users of ACL SETUSER over a restart: 'U' and the name,
-// with the user's rules as the value. A user that a file names has no row.
+// with the user's rules as the value.
 const Rows = namedrow.User
 
 // Row returns the stored form of a user.
 func (ac *Registry) Row(name []byte) ([]byte, bool) {
 	found := ac.Users[string(name[1:])]
-	if found == nil || ac.InFile[found.Name] {
+	if found == nil || !ac.stored[found.Name] {
 		return nil, false
 	}
 	return []byte(found.StoredRules()), true
@@ -23,12 +23,11 @@ func (ac *Registry) Row(name []byte) ([]byte, bool) {
 // LoadRow takes a user. If a rule is refused now, the user is off and has no rights until ACL SETUSER gives
 // it some.
 func (ac *Registry) LoadRow(name, value []byte) error {
-	if ac.InFile[string(name[1:])] {
-		ac.replaced = append(ac.replaced, string(name[1:]))
-		return nil
-	}
-	if ac.Config.ACLFile == "" {
-		ac.putStored(string(name[1:]), string(value))
+	switch user := string(name[1:]); {
+	case ac.isCurrent(user):
+		ac.putStored(user, string(value))
+	case ac.InFile(user) || ac.basis.Has(userEntry+user):
+		ac.outdated = append(ac.outdated, user)
 	}
 	return nil
 }
@@ -44,16 +43,23 @@ func (ac *Registry) putStored(name, rules string) {
 		ac.Refused[name] = err
 	}
 	ac.Users.Put(next)
+	ac.stored[name] = true
 }
 
 // SetRow does what ACL SETUSER has done on another node. A file of this node wins over it.
 func (ac *Registry) SetRow(name, value []byte) {
 	user := string(name[1:])
-	if ac.Config.ACLFile != "" || ac.InFile[user] {
+	if !ac.mayStore(user) {
 		ac.Log.Warn("Ignoring the cluster's change to a user that this node takes from a file", "user", user)
 		return
 	}
-	ac.Update(user, func() { ac.putStored(user, string(value)) })
+	ac.Update(user, func() {
+		ac.putStored(user, string(value))
+		if user == "default" && (ac.covered || ac.Host.Syncing()) {
+			ac.covered = false
+			ac.Protect()
+		}
+	})
 	ac.Host.RevokeChannels(ac.Users[user])
 }
 
@@ -77,10 +83,11 @@ func (ac *Registry) Update(name string, change func()) {
 func (ac *Registry) DropRow(name []byte) {
 	user := string(name[1:])
 	old := ac.Users[user]
-	if ac.Config.ACLFile != "" || ac.InFile[user] || old == nil {
+	if !ac.mayStore(user) || old == nil {
 		return
 	}
 	delete(ac.Refused, user)
+	delete(ac.stored, user)
 	if old == ac.DefaultUser {
 		ac.Users.Put(ac.NewDefaultUser())
 		ac.Host.RevokeLogins(old)
@@ -90,13 +97,18 @@ func (ac *Registry) DropRow(name []byte) {
 	ac.Host.DropUser(old)
 }
 
-// TouchUser records that a user is about to change or to go, so that the end of the unit writes or removes
-// its row. A user that a file names is kept there, by CONFIG REWRITE or ACL SAVE.
+// TouchUser records that a user is about to change or to go, so that the end of the unit writes or removes its row.
 func (ac *Registry) TouchUser(name string) {
 	ac.Changed()
 	delete(ac.lastSet, name)
 	delete(ac.Refused, name)
-	if ac.Config.ACLFile == "" && !ac.InFile[name] {
+	if name == "default" {
+		ac.covered = false
+		ac.keepPasswordBasis()
+	}
+	if ac.mayStore(name) {
+		ac.stored[name] = true
+		ac.setBasis(userEntry+name, ac.definition(name))
 		ac.KS.TouchRow(append([]byte{Rows}, name...), nil)
 		ac.Host.RowChanged()
 	}
@@ -117,18 +129,4 @@ func (ac *Registry) RowNames() (names []string) {
 		names = append(names, string(Rows)+name)
 	}
 	return names
-}
-
-// DropOverridden removes the rows of the users that a file defines too, in a unit that endUnit ends.
-func (ac *Registry) DropOverridden(endUnit func()) {
-	if len(ac.replaced) == 0 {
-		return
-	}
-	ac.KS.Begin(false)
-	for _, name := range ac.replaced {
-		ac.Log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
-		ac.KS.TouchRow(append([]byte{Rows}, name...), nil)
-	}
-	endUnit()
-	ac.replaced = nil
 }

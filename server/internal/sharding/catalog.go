@@ -124,13 +124,14 @@ func (sc *sharedCatalog) begin(term context.Context) {
 	h.KS.OnTouchRow = sc.touched
 	if sc.service.Network.Self() == 0 {
 		sc.source = catalog.NewSource(sc, h.Random)
-		if rules, _ := h.Shared.DefaultUser(); rules != string(sc.rows[defaultSeenRow]) {
-			h.Loop.Unit(func() {
-				sc.store(defaultSeenRow, []byte(rules))
-				sc.source.Changed(defaultUserRow)
-			})
-		}
 	}
+	h.Loop.Unit(func() {
+		h.Shared.ReconcileUsers(sc.source != nil)
+		if rules, _ := h.Shared.DefaultUser(); sc.source != nil && rules != string(sc.rows[defaultSeenRow]) {
+			sc.store(defaultSeenRow, []byte(rules))
+			sc.source.Changed(defaultUserRow)
+		}
+	})
 	sc.service.Start(term)
 }
 
@@ -206,6 +207,7 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 				"repeat recent changes to users, libraries and parameters")
 		}
 		u.Apply(sc)
-		return h.Shared.Updated(u.Full)
+		h.Shared.Updated(u.Full)
+		return nil
 	})
 }

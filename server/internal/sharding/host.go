@@ -140,11 +140,13 @@ type Client interface {
 type Shared interface {
 	// DefaultUser returns that user's rules, and whether a file defines them.
 	DefaultUser() (rules string, inFile bool)
+	// ReconcileUsers stores what this node's configuration has changed about users, within a unit of a new leader.
+	ReconcileUsers(ownsCatalog bool)
 	// SharesParameter reports whether all shards have the same value of p.
 	SharesParameter(p *config.Parameter) bool
 	FlushScripts()
 	// Updated is called within the unit that has applied an update of the catalog. full says that it replaced everything.
-	Updated(full bool) error
+	Updated(full bool)
 	// Admitted is called once the first catalog has arrived. Clients that connected earlier must then authenticate.
 	Admitted()
 }
