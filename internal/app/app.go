@@ -15,7 +15,6 @@ import (
 	"runtime/pprof"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/evald/evald/cli"
@@ -137,7 +136,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		return start.Blame("logfile", err)
 	}
 	defer log.Close()
-	var serving atomic.Pointer[server.Server] // in a cluster one follows another
+	serving := &process.serving
 	defer onHangup(func() {
 		log.Reopen()
 		if s := serving.Load(); s != nil {

@@ -82,10 +82,12 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 	if err != nil {
 		return err
 	}
-	po.Outgrown, po.AwaitsAdd = outgrown, process.awaitsAdd
+	newNodes := &admission{explicit: start.ClusterSecret != "", secret: po.Secret, firstDir: so.Dir, server: process.serving.Load}
 	if shard != nil {
-		po.Salt = shard.Salt
+		po.Salt, newNodes.firstDir = shard.Salt, shard.dir(0)
 	}
+	newNodes.former = membership(newNodes.firstDir)
+	po.Outgrown, po.AwaitsAdd, po.Admission = outgrown, process.awaitsAdd, newNodes
 	transport, err := peer.Listen(po)
 	if err != nil {
 		return err
@@ -98,7 +100,7 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 		waiting := *so
 		waiting.AwaitStore = func(ctx context.Context) (err error) {
 			if err = transport.Settle(ctx); err == nil {
-				links, err = shard.openMesh(ctx, transport, transport.Self().Identity, so.Log)
+				links, err = shard.openMesh(ctx, transport, transport.Self().Identity, newNodes, so.Log)
 			}
 			return cmp.Or(err, server.ErrReload)
 		}

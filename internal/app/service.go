@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/evald/evald/internal/feature/shard/supervise"
@@ -31,7 +32,8 @@ type service struct {
 	unheard bool     // it should hear something, but has not told where
 	starter *os.File // takes why the start has failed. It is closed when the server listens; nil in the foreground
 	log     *slog.Logger
-	shard   *shardChild // nil unless a supervisor has started the process
+	shard   *shardChild                   // nil unless a supervisor has started the process
+	serving atomic.Pointer[server.Server] // in a cluster one follows another
 }
 
 // startInBackground runs this program again, without a terminal. It returns when that server listens, or why it does not.

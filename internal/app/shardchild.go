@@ -201,14 +201,15 @@ func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *c
 	}
 	defer transport.Close()
 	so.AlternatePeers = transport.AlternatePeers
-	if so.Shard, err = c.openMesh(ctx, transport, self, so.Log); err != nil {
+	if so.Shard, err = c.openMesh(ctx, transport, self, nil, so.Log); err != nil {
 		return err
 	}
 	return errors.Join(server.Run(ctx, so), so.Shard.Close())
 }
 
 // openMesh connects the process to the other shards. self is its place in its own shard.
-func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.Identity, log *slog.Logger) (*mesh.Mesh, error) {
+func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.Identity, newShards peer.Admission,
+	log *slog.Logger) (*mesh.Mesh, error) {
 	o := mesh.Options{State: c.state, Transport: t, Seeds: c.seeds(), Founder: self.Founder, Reset: c.Options.ResetShard,
 		Preferred: c.Members != nil && c.Members[c.Index%len(c.Members)] == c.addr(0), Log: log, Fatal: peer.IsWrongSecret,
 		Processes: c.Options.Shards, Removed: func() { time.AfterFunc(removalGrace, func() { c.stop(errRemoved) }) }}
@@ -216,6 +217,7 @@ func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.
 	o.Moved = o.Moved || o.Node.ID == self.ID && o.Node.Host != c.Host
 	o.Node, o.HasPeerPort = c.self(), !c.IgnoresPort
 	o.Node.ID = self.ID
+	o.Admission = newShards
 	o.Starts++
 	if c.isFirst(c.Index) && self.Founder && (c.Options.InMemory || !persistence.Exists(c.Dir)) {
 		o.Divide = c.Options.Shards

@@ -120,6 +120,9 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 	}
 	c.stream = inner.(*tls.Conn)
 	c.keys, err = h.prove(ctx, c.stream, greetings, dialer)
+	if err == nil && c.keys.secret == "" {
+		err = checkSameUser(nc)
+	}
 	if err == nil || errors.Is(err, errSecret) {
 		c.resetOnClose(false)
 	}

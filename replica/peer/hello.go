@@ -35,6 +35,8 @@ type hello struct {
 	Class class  `json:",omitempty"` // with wantChannel
 	Shard bool   `json:",omitempty"` // with wantChannel: see remote.shard
 
+	References []string `json:",omitempty"` // with wantToJoin: see Admission
+
 	remote *remote // of the dialer of a channel, once welcome has admitted it
 }
 
@@ -85,6 +87,9 @@ func (t *Transport) view() *cluster.View {
 func (t *Transport) introduce(c *secured, request hello) (hello, error) {
 	mine := t.hello()
 	mine.Want, mine.To, mine.Session, mine.Class, mine.Shard = request.Want, request.To, request.Session, request.Class, request.Shard
+	if request.Want == wantToJoin && t.opts.Admission != nil {
+		mine.References = t.opts.Admission.References()
+	}
 	var theirs hello
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), writeJSON(c, mine), readJSON(c, &theirs)); err != nil {
 		return theirs, err

@@ -284,6 +284,12 @@ func (t *Transport) takeIn(theirs hello) string {
 		return gap + ": correct it first"
 	case i >= 0 && v.Nodes[i].Alive:
 		return fmt.Sprintf("another node with the address %s is alive", theirs.Addr())
+	case t.opts.Admission != nil && !t.opts.Admission.Admits(theirs.References):
+		steps := textAdd + " " + theirs.fullAddr()
+		if i >= 0 {
+			steps = "run evald cluster remove " + theirs.Addr() + ", and then " + steps
+		}
+		return "the cluster has no cluster-secret, and the new node lacks its current password: log in and " + steps
 	case i >= 0:
 		change.Remove = v.Nodes[i].ID
 	case !slices.Contains(self.List, theirs.fullAddr()):

@@ -39,6 +39,14 @@ type Replica interface {
 	Change(c cluster.Change, done func(error))
 }
 
+// An Admission decides which nodes join without an operator's command, among those that know the secret. Any goroutine may use it.
+type Admission interface {
+	// References returns what this node shows when it asks to join.
+	References() []string
+	// Admits reports whether a node that has shown these references may join.
+	Admits(references []string) bool
+}
+
 // Options say how a node is connected to the others.
 type Options struct {
 	Listen string      // HOST:PORT for other nodes, HOST may be empty
@@ -52,6 +60,8 @@ type Options struct {
 	Outgrown func()
 	// AwaitsAdd, if set, is called once if the node can only join after an operator has added it.
 	AwaitsAdd func()
+	// Admission, if set, restricts which nodes of the member list this one takes in as the leader.
+	Admission Admission
 	// Logf takes one line for each event worth knowing.
 	Logf func(format string, args ...any)
 

@@ -72,6 +72,9 @@ func (m *Mesh) answer(q Request) (a answer) {
 		a.Retry = true
 	case q.Clock:
 		return m.tellTime()
+	case q.Enroll != nil && !m.admits(q.Enroll):
+		return answer{Refusal: "the cluster has no cluster-secret, and this machine lacks its current password: " +
+			"give all machines a cluster-secret first"}
 	default:
 		if err := server.Decide(q); err == ErrRetry {
 			a.Retry = true
@@ -85,6 +88,11 @@ func (m *Mesh) answer(q Request) (a answer) {
 	}
 	m.Read(func(t *topo.Table) { a.Known = t.Snapshot() })
 	return a
+}
+
+// admits reports whether a group may enroll. Only the first shard of a new machine is checked: the machine's others wait for it.
+func (m *Mesh) admits(q *topo.Enrollment) bool {
+	return m.opts.Admission == nil || q.Index > 0 || q.Claim != nil || m.opts.Admission.Admits(q.References)
 }
 
 func (m *Mesh) call(ctx context.Context, p topo.Peer, q Request) (a answer, err error) {
@@ -150,6 +158,9 @@ func (m *Mesh) askSeed(ctx context.Context, seed topo.Peer) (answer, error) {
 		return a, errors.New("releases up to 0.3.0 reach only the default peer port: upgrade every shard")
 	}
 	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset, Format: storeformat.Current}
+	if o.Admission != nil {
+		q.References = o.Admission.References()
+	}
 	return m.call(ctx, leader, Request{Enroll: &q})
 }
 

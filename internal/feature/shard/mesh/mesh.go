@@ -30,6 +30,12 @@ type Transport interface {
 	DerivingKey() bool
 }
 
+// An Admission decides which machines may join. It is that of the Transport.
+type Admission interface {
+	References() []string
+	Admits(references []string) bool
+}
+
 // Options describe one process.
 type Options struct {
 	State
@@ -45,6 +51,7 @@ type Options struct {
 	Log       *slog.Logger
 	Fatal     func(error) bool // reports whether a failure to dial a seed is permanent
 	Removed   func()           // called when the shard has been removed from the cluster
+	Admission Admission        // if set, restricts which new machines shard 0 enrolls
 }
 
 // A Mesh is one process's end of the connections between shards.

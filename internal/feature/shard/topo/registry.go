@@ -110,6 +110,8 @@ type Enrollment struct {
 	// Format is the newest store format that the node reads, and so the format of the group that it has bootstrapped. Releases up to
 	// 0.3.0 send 0.
 	Format byte `json:",omitempty"`
+
+	References []string `json:",omitempty"` // see mesh.Admission
 }
 
 // Lost returns the refusal of an empty directory in the place of a shard that owns slots.
