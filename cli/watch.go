@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -63,8 +64,8 @@ func watchFolder(ctx context.Context, dir string, changed func() error) error {
 func watchBelow(w *fsnotify.Watcher, dir string) error {
 	return filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		switch {
-		case err != nil && name != dir:
-			return nil // it has gone again
+		case err != nil && (name != dir || errors.Is(err, fs.ErrPermission)):
+			return nil // it has gone again, or cannot be read
 		case err != nil:
 			return fmt.Errorf("watch %s: %w", dir, err)
 		case !d.IsDir():
@@ -72,7 +73,8 @@ func watchBelow(w *fsnotify.Watcher, dir string) error {
 		case name != dir && project.Skips(d.Name()):
 			return fs.SkipDir
 		}
-		if err := w.Add(name); err != nil {
+		// Reading the project reports a directory that this user cannot read, unless it is excluded.
+		if err := w.Add(name); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("watch %s: %w", name, err)
 		}
 		return nil
