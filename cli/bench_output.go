@@ -27,6 +27,7 @@ type benchOutput struct {
 	json       bool
 	save, html string
 	hdr        string
+	recorded   bool // the requests are real traffic, so the reports can quote users' data
 	baseline   *bench.Report
 	thresholds []benchreport.Threshold
 	maxErrors  float64 // percent
@@ -34,7 +35,7 @@ type benchOutput struct {
 
 // newBenchOutput validates the flags before the run, so that a typo does not waste a measurement.
 func newBenchOutput(c *cli.Context, o bench.Options) (b benchOutput, err error) {
-	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html"), hdr: c.String("hdr")}
+	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html"), hdr: c.String("hdr"), recorded: c.IsSet("monitor")}
 	if b.maxErrors, err = parseMaxErrors(c); err != nil {
 		return b, err
 	}
@@ -117,11 +118,15 @@ func (b benchOutput) write(a *App, r *bench.Report) error {
 	for _, v := range verdicts {
 		fmt.Fprintln(notes, v)
 	}
+	replace := files.ReplaceShared
+	if b.recorded {
+		replace = files.Replace
+	}
 	if b.save != "" && b.checkErrors(r) == nil { // timings of error replies are no baseline
-		err = errors.Join(err, files.Replace(b.save, func(f *os.File) error { return r.WriteJSON(f) }))
+		err = errors.Join(err, replace(b.save, func(f *os.File) error { return r.WriteJSON(f) }))
 	}
 	if b.html != "" {
-		err = errors.Join(err, files.Replace(b.html, func(f *os.File) error { return benchreport.WriteHTML(f, r, verdicts) }))
+		err = errors.Join(err, replace(b.html, func(f *os.File) error { return benchreport.WriteHTML(f, r, verdicts) }))
 	}
 	if b.hdr != "" {
 		err = errors.Join(err, b.writeDistributions(r, notes))
@@ -145,7 +150,8 @@ func (b benchOutput) writeDistributions(r *bench.Report, notes io.Writer) (err e
 				path += fmt.Sprintf("-server%d", i+1)
 			}
 			path += ext
-			if failed := files.Replace(path, func(f *os.File) error { _, err := f.WriteString(s.Distribution(i)); return err }); failed != nil {
+			write := func(f *os.File) error { _, err := f.WriteString(s.Distribution(i)); return err }
+			if failed := files.ReplaceShared(path, write); failed != nil {
 				err = errors.Join(err, failed)
 			} else if path != b.hdr {
 				fmt.Fprintf(notes, "wrote %s: %s on %s\n", path, s.Label(), addr)

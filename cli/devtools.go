@@ -91,7 +91,7 @@ func updateClient(path string, source []byte) (written bool, err error) {
 		return false, err
 	}
 	files.RemoveAbandoned(path)
-	err = files.Replace(path, func(f *os.File) error {
+	err = files.ReplaceShared(path, func(f *os.File) error {
 		_, err := f.Write(source)
 		return err
 	})

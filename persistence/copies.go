@@ -87,7 +87,7 @@ func (t *Tables) SaveCopy(dir string, keep int) error {
 	if err := t.roomForBackup(); err != nil {
 		return err
 	}
-	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
+	if err := t.fs.MkdirAll(dir, files.PrivateDir); err != nil {
 		return err
 	}
 	if err := t.removeParts(dir); err != nil {
@@ -156,7 +156,7 @@ func (t *Tables) Checkpoint(dir string) error {
 	if err := t.applyThrough(newest); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
-	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
+	if err := t.fs.MkdirAll(dir, files.PrivateDir); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
 	t.applier.applying.Lock()

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -54,8 +55,8 @@ type Options struct {
 }
 
 func (o *Options) ensureDefaults() {
-	if o.FS == nil {
-		o.FS = vfs.Default
+	if o.FS == nil || o.FS == vfs.Default {
+		o.FS = privateFS{vfs.Default}
 	}
 	if o.Memory == 0 {
 		o.Memory = DefaultMemory
@@ -189,7 +190,8 @@ func (s *Store) lockDir() (exists bool, err error) {
 	if _, err := s.recognize(); err != nil { // before a file is made in what is not a store
 		return false, err
 	}
-	if s.opts.FS == vfs.Default {
+	_, onDisk := s.fs.(privateFS)
+	if onDisk {
 		makeLock(s.dir)
 	}
 	lock, err := pebble.LockDirectory(s.dir, s.fs)
@@ -197,13 +199,16 @@ func (s *Store) lockDir() (exists bool, err error) {
 		return false, s.lockError(err)
 	}
 	s.lock = lock
+	if onDisk && !s.opts.ReadOnly {
+		files.RestrictDir(s.dir, nil) // cp, an older release or a volume's fsGroup may have left it readable
+	}
 	return s.recognize()
 }
 
 // makeLock creates the lock file in dir, owned by the owner of dir: after root has checked a backup, the server's user must still be
 // able to lock it. An existing file keeps its owner, because it may be a link to one of root's files.
 func makeLock(dir string) {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
+	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, files.PrivateFile)
 	if err != nil {
 		return // pebble.LockDirectory tells the reason, if it is one
 	}

@@ -238,7 +238,7 @@ func (t *Tables) makeDir() error {
 	if _, err := t.fs.Stat(t.dir); err == nil {
 		return nil
 	}
-	if err := t.fs.MkdirAll(t.dir, 0o755); err != nil {
+	if err := t.fs.MkdirAll(t.dir, files.PrivateDir); err != nil {
 		return fmt.Errorf("cannot write to directory %s: %w", t.opts.Dir, reason(err))
 	}
 	for dir := t.dir; ; {

@@ -12,8 +12,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/persistence/raftlog"
+	"github.com/evald/evald/persistence/wal"
 )
 
 // Directory says where a node keeps its tables (store/) and its log (log/), and what they must hold.
@@ -67,8 +69,9 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 		}
 	}
 	var node atomic.Pointer[Node]
+	logDir := filepath.Join(d.Path, "log")
 	fileBytes, keepBytes := t.LogSizes()
-	log, err := raftlog.Open(raftlog.Options{FS: t.FS(), Dir: filepath.Join(d.Path, "log"), ID: d.Self.ID, New: isNew,
+	log, err := raftlog.Open(raftlog.Options{FS: t.FS(), Dir: logDir, ID: d.Self.ID, New: isNew,
 		FileBytes: fileBytes, KeepBytes: keepBytes,
 		Index: index, Term: term, Members: m.conf(), Snapshot: func() (*raftpb.Snapshot, error) {
 			if n := node.Load(); n != nil {
@@ -81,6 +84,9 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if d.FS == nil {
+		files.RestrictDir(logDir, wal.IsFile)
 	}
 	if isNew && d.Founder { // after the log: a start without the row begins again
 		t.Apply(index, term, nil, row)

@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/rdbfile"
 )
@@ -223,6 +224,23 @@ func (sv *saving) rdbWriter(pinned func()) func() error {
 	}
 	path, libraries := filepath.Join(sv.config.Dir, sv.config.DBFilename), sv.libraries()
 	return func() error { return rdbfile.Write(path, RedisVersion, libraries, keys) }
+}
+
+// restrictSaves keeps other users from reading what earlier saves have written. It leaves the operator's own files in saveFolder alone.
+func (s *Server) restrictSaves() {
+	if s.opts.RDBFile {
+		files.Restrict(filepath.Join(s.config.Dir, s.config.DBFilename))
+	}
+	if s.store == nil {
+		return
+	}
+	dir := filepath.Join(s.config.Dir, saveFolder)
+	entries, _ := os.ReadDir(dir) // a save reports what is wrong with it
+	for _, e := range entries {
+		if e.IsDir() && files.IsTimed(e.Name()) {
+			files.RestrictDir(filepath.Join(dir, e.Name(), "store"), nil)
+		}
+	}
 }
 
 // loadRDB fills a server without a store from dbfilename, if that exists.

@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/feature/callid"
@@ -298,6 +299,7 @@ func (s *Server) openStore() (err error) {
 		})
 		s.initCommits()
 	}
+	s.restrictSaves()
 	s.joinCluster()
 	s.joinShards()
 	return nil
@@ -305,7 +307,7 @@ func (s *Server) openStore() (err error) {
 
 // checkDir creates the directory and returns an error if no file can be created in it. The error is one line.
 func checkDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, files.PrivateDir); err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, listen.Cause(err))
 	}
 	f, err := os.CreateTemp(dir, ".write-test-*")

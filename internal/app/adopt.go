@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"
@@ -77,7 +78,7 @@ func adopt(ctx context.Context, so server.Options, start *config.Table, first bo
 	dir := filepath.Join(so.Dir, unfinished)
 	err := os.RemoveAll(dir)
 	if err == nil {
-		err = os.Mkdir(dir, 0o700) // nobody else reaches the socket in it
+		err = os.Mkdir(dir, files.PrivateDir) // nobody else reaches the socket in it
 	}
 	if err != nil {
 		return fmt.Errorf("import the RDB file: %w", err)

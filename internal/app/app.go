@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/console"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/feature/shard/supervise"
 	"github.com/evald/evald/internal/feature/trigger"
@@ -189,7 +190,7 @@ func workIn(dir string, unixSocket *string) (err error) {
 			return err
 		}
 	}
-	if err = os.MkdirAll(dir, 0o755); err == nil {
+	if err = os.MkdirAll(dir, files.PrivateDir); err == nil {
 		err = os.Chdir(dir)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/logs"
 )
@@ -19,7 +20,7 @@ func openLog(o cli.ServeOptions, start *config.Table) (*logs.Log, error) {
 		lo.Facility = start.SyslogFacility
 	}
 	if lo.File != "" && !filepath.IsAbs(lo.File) {
-		if err := os.MkdirAll(start.Dir, 0o755); err != nil {
+		if err := os.MkdirAll(start.Dir, files.PrivateDir); err != nil {
 			return nil, err
 		}
 		lo.File = filepath.Join(start.Dir, lo.File)

@@ -99,7 +99,7 @@ func Open(o Options) (*Log, error) {
 
 func (l *Log) open() error {
 	if l.o.New {
-		if err := l.o.FS.MkdirAll(l.o.Dir, 0o755); err != nil {
+		if err := l.o.FS.MkdirAll(l.o.Dir, files.PrivateDir); err != nil {
 			return err
 		}
 		if err := files.SyncDir(l.o.FS.OpenDir, l.o.FS.PathDir(l.o.Dir)); err != nil {

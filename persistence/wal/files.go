@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -34,6 +35,11 @@ type file struct {
 }
 
 var fileName = regexp.MustCompile(`^wal\.(\d+)$`)
+
+// IsFile reports whether name is that of a log's file, or of one that is being created.
+func IsFile(name string) bool { return fileName.MatchString(strings.TrimSuffix(name, newSuffix)) }
+
+const newSuffix = ".new"
 
 func (l *Log) path(id int) string { return l.o.FS.PathJoin(l.o.Dir, fmt.Sprintf("wal.%d", id)) }
 
@@ -130,7 +136,7 @@ func (l *Log) remove(f *file) error {
 // create makes a file, which replaces an old one of that name. The old one stays until the head of the new
 // one is on disk.
 func (l *Log) create(id int, records []byte) (*file, error) {
-	fresh := l.path(id) + ".new"
+	fresh := l.path(id) + newSuffix
 	f, err := l.o.FS.Create(fresh, vfs.WriteCategoryUnspecified)
 	if err == nil {
 		_, err = f.Write(append(l.head(id), records...))

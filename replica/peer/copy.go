@@ -173,7 +173,7 @@ func receivedFiles(dir string) (whole []string, parts map[string]int64) {
 
 // beginCopy makes an empty folder for a copy.
 func beginCopy(dir string, comes copied) error {
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, "store"), 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, "store"), files.PrivateDir)); err != nil {
 		return err
 	}
 	return files.Replace(filepath.Join(dir, origin), func(f *os.File) error { return json.NewEncoder(f).Encode(comes) })
@@ -185,7 +185,7 @@ func receiveFile(c net.Conn, dir string, file copiedFile) error {
 	if filepath.Dir(path) != filepath.Clean(dir) || file.From < 0 || file.Size < file.From {
 		return fmt.Errorf("a snapshot has a file named %q of %d bytes", file.Name, file.Size)
 	}
-	f, err := os.OpenFile(path+partial, os.O_RDWR|os.O_CREATE, 0o666)
+	f, err := os.OpenFile(path+partial, os.O_RDWR|os.O_CREATE, files.PrivateFile)
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func identityIn(path string) (i Identity, err error) {
 
 // Write writes the identity of a data directory. It is on disk when Write returns.
 func (i Identity) Write(dir string) error {
-	err := os.MkdirAll(dir, 0o755)
+	err := os.MkdirAll(dir, files.PrivateDir)
 	if err == nil {
 		err = files.Replace(filepath.Join(dir, identityFile), func(f *os.File) error { return json.NewEncoder(f).Encode(i) })
 	}

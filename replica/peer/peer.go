@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/redial"
 )
 
@@ -121,6 +122,8 @@ func Listen(o Options) (*Transport, error) {
 		if err := os.RemoveAll(filepath.Join(o.Dir, outgoing)); err != nil {
 			return nil, fmt.Errorf("remove sent snapshots: %w", err)
 		}
+		files.Restrict(filepath.Join(o.Dir, identityFile))
+		files.RestrictDir(filepath.Join(o.Dir, incoming, presentStore), nil) // a partly received one stays, to be resumed
 	}
 	l, err := net.Listen("tcp", o.Listen)
 	if err != nil {

@@ -135,7 +135,8 @@ func Quote(word string) string {
 	return string(quote.Append(nil, []byte(word)))
 }
 
-// WriteFile replaces a file at once: readers see the old or the new content. It keeps its permissions, which may protect passwords.
+// WriteFile replaces a file at once: readers see the old or the new content. An existing file keeps its permissions. A new one
+// is for its owner alone, because it may hold passwords.
 func WriteFile(path string, content []byte) error {
 	return files.Replace(path, func(f *os.File) error {
 		if old, err := os.Stat(path); err == nil {

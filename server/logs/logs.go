@@ -13,6 +13,8 @@ import (
 	"math"
 	"os"
 	"sync"
+
+	"github.com/evald/evald/internal/base/files"
 )
 
 // The levels of Redis. An error is a warning there.
@@ -151,7 +153,7 @@ type output struct {
 }
 
 func (o *output) reopen() error {
-	f, err := os.OpenFile(o.file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	f, err := os.OpenFile(o.file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, files.PrivateFile)
 	if err != nil {
 		return fmt.Errorf("logfile: %w", err)
 	}

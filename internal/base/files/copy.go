@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 )
 
-// CopyTree copies the directory from to the new directory to, following symbolic links. Contents and names are on disk
-// when it returns.
+// CopyTree copies the directory from to the new directory to, following symbolic links. Only its owner can read the copy.
+// Contents and names are on disk when it returns.
 func CopyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(to, 0o755); err != nil {
+	if err := os.MkdirAll(to, PrivateDir); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -35,7 +35,7 @@ func copyFile(from, to string) (err error) {
 		return err
 	}
 	defer in.Close()
-	out, err := os.Create(to)
+	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, PrivateFile)
 	if err != nil {
 		return err
 	}

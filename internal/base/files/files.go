@@ -1,4 +1,4 @@
-// Package files changes files and folders so that a power failure cannot undo the change.
+// Package files changes files and folders so that a power failure cannot undo the change, and keeps other users from reading them.
 package files
 
 import (
@@ -25,10 +25,20 @@ func SyncDir[F interface {
 }
 
 // Replace gives the file at path the content that write writes. Whoever reads the file sees the old content or the new
-// one, whole. If Replace fails, the old content stays.
-func Replace(path string, write func(*os.File) error) (err error) {
+// one, whole. If Replace fails, the old content stays. Only its owner can read the new file, whatever the mode of the old one.
+func Replace(path string, write func(*os.File) error) error {
+	return replace(path, PrivateFile, write)
+}
+
+// ReplaceShared is Replace for a file without users' data, such as generated code. Everyone can read it, if the umask allows that.
+func ReplaceShared(path string, write func(*os.File) error) error {
+	return replace(path, 0o644, write)
+}
+
+func replace(path string, mode os.FileMode, write func(*os.File) error) (err error) {
 	part := fmt.Sprintf("%s.%d.part", path, os.Getpid())
-	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	os.Remove(part) // a killed process with the same PID, as in a container, may have left one with another mode
+	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}

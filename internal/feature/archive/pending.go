@@ -37,7 +37,7 @@ func (a *Archiver) savePending() error {
 	}
 	header, _ := json.Marshal(pendingHeader{origin, chunks[0].after, a.takeEvents()}) // plain data
 	return files.Replace(a.pendingPath(), func(f *os.File) error {
-		err := f.Chmod(0o600)
+		var err error
 		write := func(content []byte) {
 			if err == nil {
 				data := seal(pendingFile, content)

@@ -72,13 +72,13 @@ func (s *Stream) Download(ctx context.Context, b bucket.Bucket, c Checkpoint, di
 		parts, total = parts+f.Parts, total+f.Size
 	}
 	dir = filepath.Join(dir, "store")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, files.PrivateDir); err != nil {
 		return err
 	}
 	next, stop := iter.Pull2(fetch(ctx, b, parts, func(n int) string { return s.path(c.part(n)) }))
 	defer stop()
 	for _, listed := range list.Files {
-		f, err := os.OpenFile(filepath.Join(dir, listed.Name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
+		f, err := os.OpenFile(filepath.Join(dir, listed.Name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, files.PrivateFile)
 		if err != nil {
 			return err
 		}

@@ -259,7 +259,7 @@ func (j *Job) open(s *recovery.Shard, dir string) (e *editor, err error) {
 	} else {
 		// A scratch copy need not be copied again. The new store still has its foreign keys, which other shards may need.
 		if base.scratch && !slices.ContainsFunc(s.Pieces, func(p recovery.Piece) bool { return len(p.Sources()) > 1 }) {
-			err = errors.Join(os.MkdirAll(dir, 0o755), os.Rename(filepath.Join(base.dir, "store"), filepath.Join(dir, "store")))
+			err = errors.Join(os.MkdirAll(dir, files.PrivateDir), os.Rename(filepath.Join(base.dir, "store"), filepath.Join(dir, "store")))
 			base.dir = dir
 		} else {
 			err = files.CopyTree(filepath.Join(base.dir, "store"), filepath.Join(dir, "store"))

@@ -17,11 +17,6 @@ import (
 func Write(path, redisVersion string, libraries []byte, keys func(*rdb.FileWriter) error) error {
 	files.RemoveAbandoned(path)
 	err := files.Replace(path, func(f *os.File) error {
-		if old, err := os.Stat(path); err == nil { // the operator may have restricted it
-			if err := f.Chmod(old.Mode().Perm()); err != nil {
-				return err
-			}
-		}
 		return Encode(rdb.NewFileWriter(files.Pace(f)), redisVersion, libraries, keys)
 	})
 	if err != nil {

@@ -63,7 +63,7 @@ func (d *directory) makeDir(dir string) error {
 	if err := d.makeDir(parent); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(dir, files.PrivateDir); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return files.SyncDir(os.Open, parent)

@@ -62,7 +62,7 @@ func Dir(root string, index int) string {
 }
 
 func writeFile(dir, name string, text []byte) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, files.PrivateDir); err != nil {
 		return err
 	}
 	return files.Replace(filepath.Join(dir, name), func(f *os.File) error {

@@ -89,7 +89,7 @@ func (m *Mesh) save() error {
 	s, path := m.opts.State, filepath.Join(m.opts.Dir, StateFile)
 	m.Read(func(t *topo.Table) { s.Known = t.Snapshot() })
 	s.Contested = m.contested() != nil
-	err := os.MkdirAll(m.opts.Dir, 0o755)
+	err := os.MkdirAll(m.opts.Dir, files.PrivateDir)
 	if err == nil {
 		files.RemoveAbandoned(path)
 		err = files.Replace(path, func(f *os.File) error { return json.NewEncoder(f).Encode(s) })
