@@ -23,7 +23,7 @@ func asRedis(args []string) bool {
 	if name := filepath.Base(args[0]); name == "redis-server" || name == "valkey-server" {
 		return true
 	}
-	if len(args) < 2 || args[1] == "-h" || args[1] == "--help" || args[1] == complete {
+	if len(args) < 2 || args[1] == "-h" || args[1] == "--help" {
 		return false
 	}
 	return args[1] == "-" || args[1] == "-v" || strings.HasPrefix(args[1], "--") || strings.ContainsAny(args[1], "/.")

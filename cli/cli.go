@@ -58,12 +58,15 @@ type App struct {
 func (a *App) Run(ctx context.Context, args []string) int {
 	app := *a
 	a, app.warned = &app, new(sync.Map)
-	args = asRedisCLI(args)
-	run := a.runCommand
-	if asRedis(args) {
-		run = a.runAsRedis
+	var err error
+	switch args = asRedisCLI(args); {
+	case args[len(args)-1] == CompletionFlag:
+		err = a.complete(args[1 : len(args)-1])
+	case asRedis(args):
+		err = a.runAsRedis(ctx, args)
+	default:
+		err = a.runCommand(ctx, args)
 	}
-	err := run(ctx, args)
 	if err == nil {
 		return 0
 	}
@@ -94,17 +97,21 @@ func (a *App) runCommand(ctx context.Context, args []string) error {
 		ExitErrHandler:  func(*cli.Context, error) {},
 		OnUsageError:    func(_ *cli.Context, err error, _ bool) error { return err },
 		Action:          refuseUnknown,
-		Commands: []*cli.Command{a.serveCommand(), a.promptCommand(), a.newCommand(), a.devCommand(), a.testCommand(), a.typesCommand(),
-			a.generateCommand(), a.flattenCommand(), a.deployCommand(), a.profileCommand(), a.debugCommand(), a.replayCommand(),
-			a.scriptsCommand(), a.clusterCommand(), a.backupCommand(), a.restoreCommand(), a.checkCommand(), a.importCommand(),
-			a.exportCommand(), a.migrateCommand(), a.tzdataCommand(), a.recordCommand(), a.benchCommand(), a.verifyCommand(),
-			a.completionCommand(), a.manualCommand(), a.versionCommand()},
-		EnableBashCompletion: true,
+		Commands:        a.commands(),
 	}
 	for _, c := range app.Commands {
 		quiet(c)
 	}
 	return app.RunContext(ctx, flagsFirst(app.Commands, args))
+}
+
+// commands declares evald's own commands.
+func (a *App) commands() []*cli.Command {
+	return []*cli.Command{a.serveCommand(), a.promptCommand(), a.newCommand(), a.devCommand(), a.testCommand(), a.typesCommand(),
+		a.generateCommand(), a.flattenCommand(), a.deployCommand(), a.profileCommand(), a.debugCommand(), a.replayCommand(),
+		a.scriptsCommand(), a.clusterCommand(), a.backupCommand(), a.restoreCommand(), a.checkCommand(), a.importCommand(),
+		a.exportCommand(), a.migrateCommand(), a.tzdataCommand(), a.recordCommand(), a.benchCommand(), a.verifyCommand(),
+		a.completionCommand(), a.manualCommand(), a.versionCommand()}
 }
 
 // quiet makes a command and its subcommands return usage errors instead of printing help.

@@ -41,7 +41,7 @@ func Main() {
 	runtime.MemProfileRate = 0 // its tables cost memory; http-pprof turns it on
 	os.Args = hideSecrets(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	if len(os.Args) == 3 && os.Args[1] == supervise.Command {
+	if len(os.Args) == 3 && os.Args[1] == supervise.Command && os.Args[2] != cli.CompletionFlag {
 		os.Exit(serveShard(ctx))
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
