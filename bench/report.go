@@ -12,8 +12,6 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Report is the result of Run.
@@ -319,7 +317,7 @@ func (r *Report) WriteText(w io.Writer) error {
 				st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, st.CPU, st.Busy*100, ifKnown("%.2f", st.ServerTime))
 			for _, call := range s.Calls {
 				st := call.Servers[i]
-				fmt.Fprintf(t, "%s\t\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t\t\t%s\t\n", reply.Harmless(call.Workload),
+				fmt.Fprintf(t, "%s\t\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t\t\t%s\t\n", call.Workload,
 					st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, ifKnown("%.2f", st.ServerTime))
 			}
 		}

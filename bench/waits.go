@@ -12,7 +12,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Wait says how long the calls of one script or function waited for one cause inside an evald server.
@@ -127,7 +126,7 @@ func (r *Report) writeWaits(w io.Writer) error {
 				longest = fmt.Sprintf("%.3f", wait.Max/1e3)
 			}
 			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(),
-				reply.Harmless(cmp.Or(wait.Name, wait.Script)), wait.Cause,
+				cmp.Or(wait.Name, wait.Script), wait.Cause,
 				wait.Mean/1e3, longest, wait.Over1ms)
 		}
 	}

@@ -5,8 +5,6 @@ package bench
 import (
 	"cmp"
 	"fmt"
-
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // A Warning is one problem of one workload on one server.
@@ -51,11 +49,11 @@ func warnings(rounds []Result) (list []Warning) {
 	}
 	if sum.Errors > 0 {
 		warn("error replies", "they count in throughput and latency",
-			"%d of %d replies are errors, the first: %s", sum.Errors, sum.Requests, reply.Harmless(sum.FirstError))
+			"%d of %d replies are errors, the first: %s", sum.Errors, sum.Requests, sum.FirstError)
 	}
 	if sum.CallbackErrors > 0 {
 		warn("callbacks failed", "their writes were rolled back, so the server did less work than it would if they succeeded",
-			"%d time(s), such as %s", sum.CallbackErrors, reply.Harmless(sum.CallbackError))
+			"%d time(s), such as %s", sum.CallbackErrors, sum.CallbackError)
 	}
 	if busy > 0 {
 		warn("the load generator was the bottleneck", "the server may be faster: give the generator its own core or machine",

@@ -53,7 +53,7 @@ func (a *App) backupCommand() *cli.Command {
 			if err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
-			fmt.Fprintln(a.Out, to)
+			fmt.Fprintln(a.data, to)
 			if status.String() != "OK" {
 				fmt.Fprintln(a.Err, status.String())
 				if m, err := backup.Read(to); err == nil && m.Verify(to) != nil {

@@ -110,7 +110,7 @@ func (a *App) writeComparison(result *bench.Comparison, limit float64, asJSON bo
 		}
 	}
 	if asJSON {
-		out := json.NewEncoder(a.Out)
+		out := json.NewEncoder(a.data)
 		out.SetIndent("", "  ")
 		return out.Encode(result)
 	}

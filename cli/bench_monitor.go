@@ -18,7 +18,6 @@ import (
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/tool/verify"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -31,7 +30,7 @@ func (a *App) benchMonitor(c *cli.Context, o, old *bench.Options) error {
 	defer r.file.Close()
 	if unknown := r.Unknown(); len(unknown) > 0 {
 		fmt.Fprintf(a.Err, "warning: neither the log nor --dir has the text of %s, such as %s\n", number(len(unknown), "script"),
-			reply.Harmless(strings.Join(unknown[:min(3, len(unknown))], ", ")))
+			strings.Join(unknown[:min(3, len(unknown))], ", "))
 	}
 	load := &monitorlog.Workload{Log: r.stream(noProgress)}
 	report, err := a.collectRequests(c, r, load, [2]*bench.Options{old, o})
@@ -48,7 +47,7 @@ func (a *App) benchMonitor(c *cli.Context, o, old *bench.Options) error {
 		r.Notes = append(r.Notes, fmt.Sprintf("the log uses %d databases, and all its commands are sent to one", len(r.Databases)))
 	}
 	for _, note := range r.Notes {
-		fmt.Fprintln(a.Err, "warning:", reply.Harmless(note))
+		fmt.Fprintln(a.Err, "warning:", note)
 	}
 	if old != nil {
 		if err := a.acceptResults(c, report); err != nil {

@@ -107,11 +107,11 @@ func checkReportPaths(c *cli.Context) error {
 // write produces the reports, even if a threshold is exceeded.
 func (b benchOutput) write(a *App, r *bench.Report) error {
 	verdicts, err := benchreport.Check(r, b.baseline, b.thresholds)
-	write, notes := r.WriteText, a.Out
+	write, out, notes := r.WriteText, a.Out, a.Out
 	if b.json {
-		write, notes = r.WriteJSON, a.Err
+		write, out, notes = r.WriteJSON, a.data, a.Err
 	}
-	err = errors.Join(err, write(a.Out), b.checkErrors(r))
+	err = errors.Join(err, write(out), b.checkErrors(r))
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(notes, "warning:", warning)
 	}

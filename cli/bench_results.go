@@ -16,7 +16,6 @@ import (
 	"github.com/evald/evald/internal/tool/monitorlog"
 	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/tool/verify"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // compareLocally runs the setup script and then round on two servers in this process. r is nil unless round replays a log.
@@ -107,7 +106,7 @@ func (a *App) acceptResults(c *cli.Context, report *verify.Report) error {
 		return exitCode{code: 2, error: errors.New("the versions give different results: use --allow-different to time them anyway")}
 	}
 	for _, gap := range report.Gaps() {
-		fmt.Fprintln(a.Err, "warning: not verified:", reply.Harmless(gap))
+		fmt.Fprintln(a.Err, "warning: not verified:", gap)
 	}
 	if i := slices.IndexFunc(report.Untested, func(u verify.Untested) bool { return !u.Partly }); i >= 0 && !c.Bool("allow-untested") {
 		return fmt.Errorf("no change of %s runs, so none would be timed: give it data and calls that reach one, or use --allow-untested",

@@ -41,7 +41,7 @@ func (a *App) canStop(c *cli.Context) error {
 		}
 		if why := strings.Map(dropDigit, err.Error()); why != said { // progress is no news
 			said = why
-			fmt.Fprintf(harmlessWriter{a.Out}, "waiting: %v\n", err)
+			fmt.Fprintf(a.Out, "waiting: %v\n", err)
 		}
 		if !ctxtime.Sleep(c.Context, 200*time.Millisecond) {
 			return c.Context.Err()

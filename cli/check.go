@@ -37,6 +37,7 @@ func (a *App) checkCommand() *cli.Command {
 			&cli.BoolFlag{Name: "write-baseline", Usage: "functions: accept the current findings, so that only new ones are reported"},
 		},
 		Action: func(c *cli.Context) error {
+			a.escapeOutput(c.Bool("github"))
 			paths := c.Args().Slice()
 			if len(paths) == 0 {
 				paths = []string{"."}
@@ -151,7 +152,7 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 	if err != nil {
 		return err
 	}
-	colour := project.Colour(isTerminal(a.Out))
+	colour := a.colour()
 	wrong, warnings, extensions := 0, 0, 0
 	broken := map[string]bool{}
 	for _, f := range problems {
@@ -184,7 +185,7 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(a.Out, "%s\n", line)
+		fmt.Fprintf(a.data, "%s\n", line)
 	}
 	if o.accept && wrong > 0 {
 		return errors.New("the baseline is unchanged: fix the syntax errors first")

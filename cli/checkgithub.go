@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/project"
 )
@@ -28,7 +29,7 @@ func annotateError(w io.Writer, err error) {
 
 // annotate writes one annotation. GitHub resolves its path from the workspace, whatever the step's working directory is.
 func annotate(w io.Writer, title string, f project.Finding) {
-	escapes := []string{"%", "%25", "\r", "%0D", "\n", "%0A"}
+	escapes := []string{"%", "%25", "\r\n", "%0D%0A", "\n", "%0A"} // w escapes any other CR
 	message, property := strings.NewReplacer(escapes...), strings.NewReplacer(append(escapes, ":", "%3A", ",", "%2C")...)
 	if path, ok := project.Within(cmp.Or(os.Getenv("GITHUB_WORKSPACE"), "."), f.File); ok {
 		f.File = path
@@ -43,5 +44,6 @@ func annotate(w io.Writer, title string, f project.Finding) {
 	if f.Column > 0 {
 		place += fmt.Sprintf(",col=%d", f.Column)
 	}
-	fmt.Fprintf(w, "::%s %s,title=%s::%s\n", level, place, property.Replace(title), message.Replace(f.Text))
+	command := fmt.Sprintf("%s %s,title=%s::%s", level, place, property.Replace(title), message.Replace(f.Text))
+	io.WriteString(w, termtext.WorkflowCommand(command))
 }

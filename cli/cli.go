@@ -9,14 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/urfave/cli/v2"
-	"golang.org/x/term"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/version"
@@ -26,8 +24,8 @@ import (
 // App is the environment of one invocation.
 type App struct {
 	In       io.Reader
-	Out, Err io.Writer
-	Environ  []string // as os.Environ
+	Out, Err io.Writer // during Run, they escape control characters
+	Environ  []string  // as os.Environ
 	// Serve runs a server until ctx ends.
 	Serve func(ctx context.Context, o ServeOptions) error
 	// IsParameter reports whether the server has a parameter of that name.
@@ -52,12 +50,15 @@ type App struct {
 	LocalConsole func(s LocalServer, port int) (url string, stop func(), err error)
 
 	warned *sync.Map // the warnings about settings that this Run has shown
+	// data is standard output for JSON, code and the like. It is exact, unless it is a terminal.
+	data io.Writer
 }
 
 // Run runs one command line, args[0] being the program's name, and returns the exit code.
 func (a *App) Run(ctx context.Context, args []string) int {
 	app := *a
 	a, app.warned = &app, new(sync.Map)
+	a.escapeOutput(false)
 	var err error
 	switch args = asRedisCLI(args); {
 	case args[len(args)-1] == CompletionFlag:
@@ -165,12 +166,6 @@ func (a *App) printVersion() error {
 	_, err := fmt.Fprintf(a.Out, "evald %s %s %s/%s commit %s\n",
 		version.Number, runtime.Version(), runtime.GOOS, runtime.GOARCH, version.Commit())
 	return err
-}
-
-// isTerminal reports whether a reader or writer is a terminal.
-func isTerminal(v any) bool {
-	f, ok := v.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // defaultAddr is the address on which serve listens and to which the other commands connect.

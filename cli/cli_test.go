@@ -3,26 +3,20 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
 )
 
 // TestMain lets testscript run this test binary as evald. Serve prints what it was given and fails as the server would.
@@ -72,35 +66,9 @@ func TestLiveScripts(t *testing.T) {
 	})
 }
 
-// TestHarmless: neither the source of a function nor an error can command the terminal of whoever reads it.
-func TestHarmless(t *testing.T) {
-	const source = "-- \x1b[2J"
-	var out strings.Builder
-	showChange(&out, project.File{Name: "l", Source: "-- new"}, loadedLibrary{source: source}, true)
-	line := resp.ArrayValue([]resp.Value{resp.StringValue("line"), resp.IntegerValue(1), resp.StringValue("usec"), resp.StringValue("1")})
-	report := resp.ArrayValue([]resp.Value{resp.StringValue("measured"), resp.IntegerValue(1),
-		resp.StringValue("lines"), resp.ArrayValue([]resp.Value{line})})
-	if err := writeProfile(&out, "f", profiled{}.listing(source), report); err != nil {
-		t.Fatal(err)
-	}
-	here, there := net.Pipe()
-	defer here.Close()
-	go func() {
-		there.Read(make([]byte, 100))
-		io.WriteString(there, "*1\r\n+"+source+"\r\n")
-	}()
-	d := &debugScreen{App: &App{Out: &out}, conn: here, replies: bufio.NewReader(here)}
-	lines, err := d.ask("list")
-	d.show(lines)
-	out.WriteString(reply.OneLine(respclient.Error(source)))
-	if got := out.String(); err != nil || strings.Count(got, "-- ?[2J") != 4 || strings.Contains(got, "\x1b") {
-		t.Errorf("%v, %q", err, got)
-	}
-}
-
 func TestProgress(t *testing.T) {
 	var b strings.Builder
-	p := progress{w: &b}
+	p := progress{w: termtext.NewWriter(&b)}
 	p.show("get on a", 0, 100)
 	p.show("get on a", 50, 100) // too soon after the first to be drawn
 	p.show("get on a", 100, 100)

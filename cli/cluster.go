@@ -119,11 +119,11 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, mode statusMode) er
 	}
 	unreachable, trouble := remote.Dial(first.openNode).CheckMembers(ctx, first.addr)
 	for _, line := range unreachable {
-		fmt.Fprintln(harmlessWriter{a.Out}, line)
+		fmt.Fprintln(a.Out, line)
 	}
 	if mode != checkStatus {
 		if trouble != nil && info["leader"] != "nobody" {
-			fmt.Fprintln(harmlessWriter{a.Out}, trouble)
+			fmt.Fprintln(a.Out, trouble)
 		}
 		return nil
 	}

@@ -59,7 +59,7 @@ func (a *App) completionCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(a.Out, text)
+			_, err = io.WriteString(a.data, text)
 			return err
 		},
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/internal/lua/statements"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -153,7 +152,7 @@ func (r *report) coverage(c coverage) {
 			r.colour.Dim("not covered: "+missed))
 		for _, at := range firsts {
 			if at.code != "" {
-				fmt.Fprintf(r.w, "%9s | %.120s\n", at.Position, reply.Harmless(at.code))
+				fmt.Fprintf(r.w, "%9s | %.120s\n", at.Position, at.code)
 			}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
@@ -186,7 +187,7 @@ func (d *debugScreen) run(script ...string) error {
 	d.stopped(lines)
 	for {
 		if d.terminal {
-			fmt.Fprint(d.Out, project.Colour(true).Dim("Enter: next line  c: continue  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
+			fmt.Fprint(d.Out, d.colour().Dim("Enter: next line  c: continue  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
 		}
 		typed, err := d.in.Next()
 		if err != nil {
@@ -275,7 +276,7 @@ func (d *debugScreen) ask(words ...string) ([]string, error) {
 			d.ended = true
 			continue
 		}
-		lines = append(lines, reply.Harmless(e.Text))
+		lines = append(lines, e.Text)
 	}
 	return d.lines.translate(lines), nil
 }
@@ -283,7 +284,7 @@ func (d *debugScreen) ask(words ...string) ([]string, error) {
 // stopped shows where the script is.
 func (d *debugScreen) stopped(said []string) {
 	if d.terminal {
-		fmt.Fprint(d.Out, "\x1b[H\x1b[2J", d.title)
+		fmt.Fprint(d.Out, termtext.ClearScreen(), d.title)
 	}
 	for _, line := range said {
 		d.failed = d.failed || strings.HasPrefix(line, "* Stopped at ") && strings.Contains(line, "stop reason = error")

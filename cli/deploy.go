@@ -207,7 +207,7 @@ func (a *App) refuseProblems(p *project.Project, primaries []*deployTarget) erro
 			}
 			shown = append(shown, f)
 			f.Text += takenBy(f.Text, primaries)
-			f.write(a.Out, project.Colour(isTerminal(a.Out)))
+			f.write(a.Out, a.colour())
 			if f.fails() {
 				failures++
 			}
@@ -277,7 +277,7 @@ func showChange(w io.Writer, lib project.File, old loadedLibrary, all bool) {
 		lines = lines[:shownLines]
 	}
 	for _, line := range lines {
-		fmt.Fprintln(w, "  "+reply.Harmless(line))
+		fmt.Fprintln(w, "  "+line)
 	}
 	if more > 0 {
 		fmt.Fprintf(w, "  ... %d more lines, --diff shows them\n", more)
@@ -354,7 +354,7 @@ func (s *deployTarget) warnOfUnreadable(w io.Writer, libs []project.File) {
 		t := info.Parts(field)
 		if isType && t.Int("unreadable_version") > 0 && slices.ContainsFunc(libs, func(f project.File) bool { return f.Name == t["library"] }) {
 			fmt.Fprintf(w, "warning: type %s is back at version %d, so commands fail on its values of version %d\n",
-				reply.Harmless(name), t.Int("version"), t.Int("unreadable_version"))
+				name, t.Int("version"), t.Int("unreadable_version"))
 		}
 	}
 }

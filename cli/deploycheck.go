@@ -13,7 +13,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/lua/breaking"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 )
@@ -65,7 +64,7 @@ func (a *App) refuseBreaking(c *cli.Context, dir string, settings projectSetting
 	}
 	fmt.Fprintf(a.Out, "%s for callers of the code that is being served:\n", count)
 	for _, change := range changes {
-		fmt.Fprintln(a.Out, "  "+reply.Harmless(change))
+		fmt.Fprintln(a.Out, "  "+change)
 	}
 	if refused {
 		return fmt.Errorf("nothing has changed: %s: add a new function instead, or pass --allow-breaking", count)

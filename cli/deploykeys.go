@@ -42,7 +42,7 @@ func (a *App) refuseOldNodes(ctx context.Context, e endpoint, s *deployTarget, l
 			return err
 		})
 		if err != nil {
-			fmt.Fprintf(a.Out, "warning: the flag check-keys needs evald 0.6.0, and the version of %s is unknown\n", reply.Harmless(addr))
+			fmt.Fprintf(a.Out, "warning: the flag check-keys needs evald 0.6.0, and the version of %s is unknown\n", addr)
 		}
 		return info
 	})
@@ -70,7 +70,7 @@ func requireCheckKeys(addrs []string, infoOf func(addr string) reply.Info) error
 		info := infoOf(addrs[i])
 		if version := info["evald_version"]; beforeCheckKeys.MatchString(version) {
 			return fmt.Errorf("nothing has changed: the flag check-keys needs evald 0.6.0 on every node, and %s runs %s",
-				reply.Harmless(addrs[i]), reply.Harmless(version))
+				addrs[i], version)
 		}
 		for n := 0; info["node"+strconv.Itoa(n)] != ""; n++ {
 			member, _, _ := strings.Cut(info["node"+strconv.Itoa(n)], " ")

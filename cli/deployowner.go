@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -21,7 +20,7 @@ func (a *App) showGainedFlags(s *deployTarget, libs []project.File) {
 		served := s.libraries[name].ownership
 		whose := "the library's owner"
 		if served.Owner != "" {
-			whose = "the user " + reply.Harmless(served.Owner)
+			whose = "the user " + served.Owner
 		}
 		for _, f := range next[name].ownership.Functions {
 			if !slices.Contains(served.Functions, f) {
@@ -42,7 +41,7 @@ func (s *deployTarget) claim(w io.Writer, libs []project.File) error {
 			return fmt.Errorf("%s is deployed, but has no owner, so run TRIGGER OWNER %[1]s <user>: %w", lib.Name, err)
 		}
 		fmt.Fprintf(w, "%s is owned by the user %s; TRIGGER OWNER %[1]s <user> changes that\n",
-			lib.Name, reply.Harmless(remote.Ownerships(s.conn)[lib.Name].Owner))
+			lib.Name, remote.Ownerships(s.conn)[lib.Name].Owner)
 	}
 	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -103,7 +102,7 @@ func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTar
 			return nil, fmt.Errorf("not ready after %v: %w", startTime, err)
 		}
 		if !waiting {
-			fmt.Fprintf(w, "waiting up to %v: %s\n", startTime, reply.Harmless(err.Error()))
+			fmt.Fprintf(w, "waiting up to %v: %s\n", startTime, err)
 		}
 		if !ctxtime.Sleep(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()

@@ -14,7 +14,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,8 +57,7 @@ func (a *App) devCommand() *cli.Command {
 			if c.IsSet("exec") && d.command == "" {
 				return errors.New("--exec needs a command")
 			}
-			d.out = &shared{w: a.Out}
-			d.colour = project.Colour(isTerminal(a.Out))
+			d.out, d.colour = a.Out, a.colour()
 			addr, stop, err := d.server(c)
 			if err != nil {
 				return err
@@ -79,7 +77,7 @@ func (a *App) devCommand() *cli.Command {
 type dev struct {
 	app    *App
 	dir    string
-	out    io.Writer
+	out    io.Writer // the server's goroutine writes too
 	colour project.Colour
 	tests  bool
 
@@ -117,7 +115,7 @@ func (d *dev) failed(err error) {
 		(&report{w: &b, colour: d.colour, project: d.serving.Load()}).place(&b, *f)
 		d.say("%s", b.String())
 	} else if d.coverage {
-		d.say("%s %s", d.colour.Red("✗"), reply.Harmless(reply.OneLine(err)))
+		d.say("%s %s", d.colour.Red("✗"), reply.OneLine(err))
 	}
 }
 
@@ -401,18 +399,6 @@ func concerned(p *project.Project, changed []project.File) (tests []project.File
 		}
 	}
 	return tests
-}
-
-// shared lets several goroutines write, a whole text each.
-type shared struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (s *shared) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.w.Write(b)
 }
 
 // scriptLog is a server's log of which only the words of redis.log are shown, and what is wrong.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/internal/tool/scriptdump"
 	"github.com/evald/evald/project"
@@ -26,7 +27,7 @@ func (d *dev) execute(ctx context.Context, addr string) error {
 	}
 	cmd := exec.CommandContext(ctx, "sh", "-c", d.command)
 	cmd.Env = append(slices.Clone(d.app.Environ), "DEV_SERVER_ADDR="+addr)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = d.app.In, d.app.Out, d.app.Err
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = d.app.In, termtext.Unwrap(d.app.Out), termtext.Unwrap(d.app.Err) // it may need the terminal
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, execGrace
 	if err := cmd.Run(); err != nil {
 		return exitCode{max(1, cmd.ProcessState.ExitCode()), fmt.Errorf("--exec: %w", err)}

@@ -43,7 +43,7 @@ func (a *App) generateCommand() *cli.Command {
 			if file := c.String("out"); file != "" {
 				return os.WriteFile(file, client, 0o644)
 			}
-			_, err = a.Out.Write(client)
+			_, err = a.data.Write(client)
 			return err
 		},
 	}

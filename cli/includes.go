@@ -135,7 +135,7 @@ func (a *App) flattenCommand() *cli.Command {
 			}
 			text, err := a.readSource(source)
 			if err == nil {
-				_, err = io.WriteString(a.Out, text)
+				_, err = io.WriteString(a.data, text)
 			}
 			return err
 		},

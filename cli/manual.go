@@ -20,7 +20,7 @@ func (a *App) manualCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(a.Out, page)
+			_, err = io.WriteString(a.data, page)
 			return err
 		},
 	}

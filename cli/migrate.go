@@ -6,13 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/tool/migrate"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 func (a *App) migrateCommand() *cli.Command {
@@ -53,7 +51,7 @@ func (a *App) migrateCommand() *cli.Command {
 }
 
 func (a *App) migrate(c *cli.Context) error {
-	m := migrate.Migration{LinkAddr: bracketIPv6(c.String("link-addr")), Out: harmlessWriter{a.Out}, CheckOnly: c.Bool("check"),
+	m := migrate.Migration{LinkAddr: bracketIPv6(c.String("link-addr")), Out: a.Out, CheckOnly: c.Bool("check"),
 		Replace: c.Bool("replace"), Force: c.Bool("force"), NoVerify: c.Bool("no-verify"), Back: c.Bool("back"),
 		Cutover: c.Bool("cutover") || c.Bool("back"), MaxPause: c.Duration("max-pause"), Timeout: c.Duration("timeout")}
 	ends, err := a.servers(c, c.String("to"), c.String("from"))
@@ -83,12 +81,4 @@ func (a *App) migrate(c *cli.Context) error {
 		m.To, m.From = m.From, m.To
 	}
 	return m.Run(ctx)
-}
-
-// harmlessWriter escapes the control characters in text that quotes a server.
-type harmlessWriter struct{ w io.Writer }
-
-func (h harmlessWriter) Write(p []byte) (int, error) {
-	_, err := io.WriteString(h.w, reply.Harmless(string(p)))
-	return len(p), err
 }

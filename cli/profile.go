@@ -20,7 +20,6 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/lua/statements"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -197,7 +196,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 			continue
 		}
 		if name := source.file(at); name != file {
-			fmt.Fprintf(w, "%46s%s:\n", "", reply.Harmless(name))
+			fmt.Fprintf(w, "%46s%s:\n", "", name)
 			file = name
 		} else if skipped {
 			fmt.Fprintln(w, "   ...")
@@ -212,7 +211,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 			share, each := 100*l.usec/max(total, 1e-9), l.usec/float64(measured)
 			figures = fmt.Sprintf("%5.1f%% %9.2f %10s %10s", share, each, count, perCall(l.calls, measured))
 		}
-		fmt.Fprintf(w, "%s %*s  %s\n", figures, width, source.number(n), strings.TrimRight(reply.Harmless(text), "\r"))
+		fmt.Fprintf(w, "%s %*s  %s\n", figures, width, source.number(n), strings.TrimRight(text, "\r"))
 	}
 	if undercounted {
 		fmt.Fprintf(w, "\nLines are counted only in a call's first millisecond, and %.0f%% of the time came after that. So the runs are\n"+
@@ -235,11 +234,11 @@ func writeHottest(w io.Writer, source listing, shown []int, lines map[int]profil
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, n := range shown[:hottestLines] {
 		if usec := lines[n].usec; usec > 0 {
-			file, code := reply.Harmless(source.file(source.origins.At(n))), strings.Join(strings.Fields(source.lines[n-1]), " ")
+			file, code := source.file(source.origins.At(n)), strings.Join(strings.Fields(source.lines[n-1]), " ")
 			if strings.Contains(file, " ") && !project.IsLua(file) { // the server names an undeployed script by its first words
 				file = "script"
 			}
-			fmt.Fprintf(table, "%5.1f%%\t%s:%s\t%.80s\n", 100*usec/total, file, source.number(n), reply.Harmless(code))
+			fmt.Fprintf(table, "%5.1f%%\t%s:%s\t%.80s\n", 100*usec/total, file, source.number(n), code)
 		}
 	}
 	table.Flush()

@@ -11,7 +11,6 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 type profiledLoop struct {
@@ -46,7 +45,7 @@ func writeLoops(w io.Writer, source listing, loops []profiledLoop) {
 	lines := source.lines
 	row := func(label string, n int) {
 		if n >= 1 && n <= len(lines) {
-			fmt.Fprintf(w, "%-11s %5s  %s\n", reply.Harmless(label), reply.Harmless(source.place(n)), reply.Harmless(strings.TrimSpace(lines[n-1])))
+			fmt.Fprintf(w, "%-11s %5s  %s\n", label, source.place(n), strings.TrimSpace(lines[n-1]))
 		}
 	}
 	fmt.Fprintln(w, "\nloops:")
@@ -58,7 +57,7 @@ func writeLoops(w io.Writer, source listing, loops []profiledLoop) {
 			label, anyCompiled = "leaves machine code", true
 		}
 		if l.reason != "" {
-			fmt.Fprintf(w, "  %s: %s\n", label, reply.Harmless(l.reason))
+			fmt.Fprintf(w, "  %s: %s\n", label, l.reason)
 			row("  at", l.reasonLine)
 		}
 	}

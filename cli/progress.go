@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/evald/evald/internal/base/termtext"
 )
 
 // progress draws one line that overwrites itself.
@@ -37,13 +39,13 @@ func (p *progress) show(step string, done, total int) {
 	if s := now.Sub(p.start).Seconds(); s > 0.1 {
 		rate = fmt.Sprintf("%.0f/s", float64(done)/s)
 	}
-	line := []rune(fmt.Sprintf("%s [%-*s] %d/%d %s", step, width, strings.Repeat("=", full), done, total, rate))
-	if f, ok := p.w.(*os.File); ok { // a line that wraps cannot be erased
+	line := []rune(fmt.Sprintf("%s [%-*s] %d/%d %s", termtext.Escape(step), width, strings.Repeat("=", full), done, total, rate))
+	if f, ok := termtext.Unwrap(p.w).(*os.File); ok { // a line that wraps cannot be erased
 		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {
 			line = line[:min(len(line), columns-1)]
 		}
 	}
-	fmt.Fprint(p.w, "\r\x1b[K"+string(line))
+	fmt.Fprint(p.w, termtext.ClearLine()+string(line))
 }
 
 // load shows the progress of loading a store. total 0 means that the load has ended.
@@ -57,7 +59,7 @@ func (p *progress) load(done, total int) {
 
 func (p *progress) clear() {
 	if !p.drawn.IsZero() {
-		fmt.Fprint(p.w, "\r\x1b[K")
+		fmt.Fprint(p.w, termtext.ClearLine())
 		p.drawn = time.Time{}
 	}
 }
@@ -65,7 +67,7 @@ func (p *progress) clear() {
 // withProgress returns a progress bar, and a copy of the App that erases the bar before any other output.
 func (a *App) withProgress() (*App, *progress) {
 	app, bar := *a, &progress{w: a.Err}
-	app.Out, app.Err = erasingWriter{a.Out, bar}, erasingWriter{a.Err, bar}
+	app.Out, app.Err, app.data = erasingWriter{a.Out, bar}, erasingWriter{a.Err, bar}, erasingWriter{a.data, bar}
 	return &app, bar
 }
 

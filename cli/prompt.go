@@ -22,6 +22,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/cli/prompt"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -181,9 +182,9 @@ func (a *App) runPrompt(c *cli.Context) error {
 
 // promptOptions reads the command line.
 func (a *App) promptOptions(c *cli.Context) (prompt.Options, error) {
-	o := prompt.Options{In: a.In, Out: a.Out, Err: a.Err, OutTerminal: isTerminal(a.Out), Args: c.Args().Slice(),
+	o := prompt.Options{In: a.In, Out: termtext.Unwrap(a.Out), Err: a.Err, OutTerminal: isTerminal(a.Out), NoColour: !bool(a.colour()),
 		Between: c.String("d"), After: c.String("D"), Repeat: c.Int("r"), Interval: time.Duration(c.Float64("i") * float64(time.Second)),
-		Follow: c.Bool("c"), Fail: c.Bool("e"), History: historyFile(a.Environ)}
+		Follow: c.Bool("c"), Fail: c.Bool("e"), History: historyFile(a.Environ), Args: c.Args().Slice()}
 	switch {
 	case c.Bool("quoted-json"):
 		o.Form = prompt.FormQuotedJSON

@@ -66,7 +66,7 @@ func (a *App) rebalance(c *cli.Context) error {
 	if shards == nil {
 		return fmt.Errorf("%s is not sharded: restart it, or every node of its cluster, with evald serve --shards N", e.addr)
 	}
-	job := rebalance.Job{Cluster: shards, Goal: rebalance.Even(drain...), Out: harmlessWriter{a.Out},
+	job := rebalance.Job{Cluster: shards, Goal: rebalance.Even(drain...), Out: a.Out,
 		DryRun: c.Bool("dry-run"), Force: c.Bool("force"), Timeout: c.Duration("timeout")}
 	return job.Run(c.Context)
 }
@@ -134,7 +134,7 @@ func (a *App) shardStatus(ctx context.Context, e endpoint, shards *remote.Cluste
 		fmt.Fprintln(&details, trouble)
 		trouble = nil
 	}
-	fmt.Fprintf(harmlessWriter{a.Out}, "%s\n%s", &text, &details)
+	fmt.Fprintf(a.Out, "%s\n%s", &text, &details)
 	return trouble
 }
 

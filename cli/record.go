@@ -85,9 +85,9 @@ func (a *App) record(c *cli.Context) error {
 		}
 		return err
 	}
-	fmt.Fprintf(a.Out, "%s: %s, %s; %s\n", dir, traffic, number(len(r.Scripts), "script"), reply.Harmless(r.Seam))
+	fmt.Fprintf(a.Out, "%s: %s, %s; %s\n", dir, traffic, number(len(r.Scripts), "script"), r.Seam)
 	for _, what := range r.Lacks {
-		fmt.Fprintln(a.Err, "missing:", reply.Harmless(what))
+		fmt.Fprintln(a.Err, "missing:", what)
 	}
 	if len(r.Lacks) > 0 {
 		return fmt.Errorf("%s was written, but is incomplete", dir)

@@ -82,7 +82,7 @@ func (a *App) recoveryAction(name string, run cli.ActionFunc) cli.ActionFunc {
 
 // recovery reads the flags that both commands have.
 func (a *App) recovery(c *cli.Context) (ShardRecovery, error) {
-	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out},
+	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: a.Out,
 		Prefer: repeated(c, "prefer")}
 	if c.String("addr") != "" {
 		e, err := a.server(c, "addr")

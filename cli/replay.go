@@ -17,7 +17,6 @@ import (
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/internal/tool/replay"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting"
 )
@@ -75,8 +74,7 @@ func (a *App) replay(c *cli.Context) error {
 	defer context.AfterFunc(c.Context, func() { conn.Close() })()
 	d := &debugScreen{App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
 		terminal: isTerminal(a.In) && isTerminal(a.Out), lines: debugLines{own: name},
-		title: reply.Harmless(fmt.Sprintf("%s failed at %s UTC: %s", name, p.Time.UTC().Format("2006-01-02 15:04:05.000"),
-			p.Error)) + "\n"}
+		title: fmt.Sprintf("%s failed at %s UTC: %s\n", name, p.Time.UTC().Format("2006-01-02 15:04:05.000"), p.Error)}
 	if err := d.run("start"); err != nil || !d.replied {
 		return err
 	}

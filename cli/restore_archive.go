@@ -247,7 +247,7 @@ func (a *App) printChoice(s *archiveSource, chosen *pitr.History, instant int64)
 	for _, h := range s.histories {
 		if h != chosen && h.MayRun(instant) {
 			fmt.Fprintf(a.Out, "the server of history %s, begun on %s, was idle and may have been running too: --history chooses it\n",
-				reply.Harmless(h.ID), reply.Harmless(h.Host))
+				h.ID, h.Host)
 		}
 	}
 }
@@ -326,7 +326,7 @@ func (a *App) printHistory(h *pitr.History) {
 	if h.Shards() > 0 {
 		shards = fmt.Sprintf(", %d shards", h.Shards())
 	}
-	fmt.Fprintf(a.Out, "history %s, begun on %s%s\n", reply.Harmless(h.ID), reply.Harmless(h.Host), shards)
+	fmt.Fprintf(a.Out, "history %s, begun on %s%s\n", h.ID, h.Host, shards)
 	for i, s := range h.Spans {
 		known := s.To
 		for _, idle := range h.Presumed(s.To) {
@@ -382,7 +382,7 @@ func (a *App) listArchive(ctx context.Context, b bucket.Bucket, histories []*pit
 			if e.Shard != host.Unsharded {
 				shard = fmt.Sprintf("shard=%d ", e.Shard)
 			}
-			facts := fmt.Sprintf("db=%d %suser=%q client=%s name=%q", e.DB, shard, e.User, reply.Harmless(e.Client), e.Name)
+			facts := fmt.Sprintf("db=%d %suser=%q client=%s name=%q", e.DB, shard, e.User, e.Client, e.Name)
 			if e.Inferred {
 				facts = shard + "just before a crash or failover: the server log has the client"
 			}

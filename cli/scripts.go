@@ -52,7 +52,7 @@ func (a *App) scriptsCommand() *cli.Command {
 					if err != nil {
 						return err
 					}
-					_, err = io.WriteString(a.Out, source)
+					_, err = io.WriteString(a.data, source)
 					return err
 				},
 			},

@@ -90,7 +90,7 @@ func (d *scriptDump) run(c *cli.Context) error {
 		return err
 	}
 	for _, sha := range slices.Sorted(maps.Keys(d.wanted)) {
-		fmt.Fprintf(d.app.Err, "%s is missing\n", reply.Harmless(sha))
+		fmt.Fprintf(d.app.Err, "%s is missing\n", sha)
 	}
 	return fmt.Errorf("the text of %s is missing. %s", number(len(d.wanted), "script"), advice)
 }
@@ -194,7 +194,7 @@ func (d *scriptDump) list(conn *respclient.Client, addr string) error {
 	}
 	info, _ := remote.ReadInfo(conn, "stats") // the user may lack the permission
 	if n := info["evicted_scripts"]; n != "" && n != "0" {
-		fmt.Fprintf(d.app.Err, "warning: %s has evicted %s of its scripts: a MONITOR log would have them all\n", addr, reply.Harmless(n))
+		fmt.Fprintf(d.app.Err, "warning: %s has evicted %s of its scripts: a MONITOR log would have them all\n", addr, n)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (d *scriptDump) write(present map[string]project.File) error {
 	scriptdump.Sort(list)
 	for _, s := range list {
 		if err := s.Validate(); err != nil {
-			fmt.Fprintf(d.app.Err, "warning: skipped the invalid script %s: %s\n", s.SHA1(), reply.Harmless(reply.OneLine(err)))
+			fmt.Fprintf(d.app.Err, "warning: skipped the invalid script %s: %s\n", s.SHA1(), reply.OneLine(err))
 			continue
 		}
 		name, created := present[s.SHA1()].Path, false

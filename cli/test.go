@@ -54,6 +54,7 @@ func (a *App) testCommand() *cli.Command {
 			&cli.DurationFlag{Name: "timeout", Usage: "timeout for each test", Value: luatest.DefaultTimeout},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
+			a.escapeOutput(c.Bool("github"))
 			t, err := a.testRun(c)
 			if err != nil {
 				return exitCode{testsBroken, err}
@@ -149,7 +150,7 @@ func (t *testRun) runProject(ctx context.Context, p *project.Project) error {
 	if len(tests) == 0 {
 		return exitCode{testsBroken, fmt.Errorf("no tests in %s: test file names end in %s", filepath.Join(t.dir, t.file), project.TestSuffix)}
 	}
-	r := &report{w: t.app.Out, colour: project.Colour(isTerminal(t.app.Out)), project: p, single: len(tests) == 1, github: t.github}
+	r := &report{w: t.app.Out, colour: t.app.colour(), project: p, single: len(tests) == 1, github: t.github}
 	needs := &ownerNeeds{rules: map[string]map[string]bool{}}
 	if err := t.on(ctx, p, tests, r, needs); err != nil {
 		return exitCode{testsBroken, err}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -23,7 +22,7 @@ func warnOfOrphans(w io.Writer, c *respclient.Client, changed []project.File) {
 		}
 		if jobs > 0 && r["kind"].String() != "cron" && slices.ContainsFunc(changed, replaced) && !slices.ContainsFunc(changed, mentions) {
 			fmt.Fprintf(w, "warning: %s has %s, which become dead letters unless the new code registers that name\n",
-				reply.Harmless(name), number(jobs, "waiting job"))
+				name, number(jobs, "waiting job"))
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (a *App) runVerify(c *cli.Context) error {
 		return fmt.Errorf("verify: %w", err)
 	}
 	if report.AllowUntested = c.Bool("allow-untested"); c.Bool("json") {
-		err = json.NewEncoder(a.Out).Encode(report)
+		err = json.NewEncoder(a.data).Encode(report)
 	} else {
 		err = report.WriteText(a.Out)
 	}

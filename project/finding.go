@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
@@ -39,7 +40,8 @@ func (f Finding) place() string {
 	return at
 }
 
-// Write prints the finding, and below it the line of source with carets under the word that is meant.
+// Write prints the finding, and below it the line of source with carets under the word that is meant. The carets allow for
+// the width of control characters as a termtext.Writer shows them.
 func (f Finding) Write(w io.Writer, source string, colour Colour) {
 	paint := colour.Red
 	if f.Warning {
@@ -62,7 +64,7 @@ func (f Finding) Write(w io.Writer, source string, colour Colour) {
 	}
 	before, marked := line[:f.Column-1], line[f.Column-1:]
 	width := max(1, len(word.FindString(marked)))
-	indent := utf8.RuneCountInString(before) + 3*strings.Count(before, "\t")
+	indent := utf8.RuneCountInString(termtext.Escape(before)) + 3*strings.Count(before, "\t")
 	fmt.Fprintf(w, "%s %s%s\n", colour.Dim("      |"), strings.Repeat(" ", indent), paint(strings.Repeat("^", width)))
 }
 
@@ -243,7 +245,7 @@ func (c Colour) paint(code, s string) string {
 	if !c || s == "" {
 		return s
 	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
+	return termtext.Paint(code, s)
 }
 
 // The colours.

@@ -9,6 +9,8 @@ import (
 	"unicode"
 
 	"golang.org/x/text/width"
+
+	"github.com/evald/evald/internal/base/termtext"
 )
 
 // place is a position on the terminal: rows below that of the prompt, and a column.
@@ -30,6 +32,19 @@ func (p place) after(r rune, columns int) place {
 	return p
 }
 
+// afterText returns the place behind a text, whose control characters are shown as escapes.
+func (p place) afterText(text string, columns int) place {
+	for _, r := range termtext.Escape(text) {
+		p = p.after(r, columns)
+	}
+	return p
+}
+
+// move returns the sequence that moves the cursor by n rows or columns: 'A' is up, and 'C' is right.
+func move(n int, direction byte) string {
+	return termtext.Control(fmt.Sprintf("\x1b[%d%c", n, direction))
+}
+
 // draw draws the line anew, with the hint if it is wanted, and puts the cursor into its place.
 func (e *Editor) draw(hint bool) {
 	columns := max(e.terminal.Width(), 8)
@@ -39,16 +54,13 @@ func (e *Editor) draw(hint bool) {
 	}
 	var b strings.Builder
 	if e.row > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA", e.row)
+		b.WriteString(move(e.row, 'A'))
 	}
-	b.WriteString("\r\x1b[J" + e.prompt + string(text))
-	var end, cursor place
-	for _, r := range e.prompt {
-		end = end.after(r, columns)
-	}
-	cursor = end
+	b.WriteString(termtext.Control("\r\x1b[J") + e.prompt + string(text))
+	end := place{}.afterText(e.prompt, columns)
+	cursor := end
 	for i, r := range text {
-		end = end.after(r, columns)
+		end = end.afterText(string(r), columns)
 		if i < e.at {
 			cursor = end
 		}
@@ -64,11 +76,11 @@ func (e *Editor) draw(hint bool) {
 		cursor = place{cursor.row + 1, 0}
 	}
 	if up := end.row - cursor.row; up > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA", up)
+		b.WriteString(move(up, 'A'))
 	}
-	b.WriteByte('\r')
+	b.WriteString(termtext.Control("\r"))
 	if cursor.column > 0 {
-		fmt.Fprintf(&b, "\x1b[%dC", cursor.column)
+		b.WriteString(move(cursor.column, 'C'))
 	}
 	e.row = cursor.row
 	io.WriteString(e.out, b.String())
@@ -76,7 +88,7 @@ func (e *Editor) draw(hint bool) {
 
 // dim returns the hint as far as it fits into the row.
 func (e *Editor) dim(end place, columns int) string {
-	text := []rune(e.Hint(string(e.text)))
+	text := []rune(termtext.Escape(e.Hint(string(e.text))))
 	if room := columns - end.column - 1; len(text) > room {
 		if room < 8 {
 			return ""
@@ -86,7 +98,10 @@ func (e *Editor) dim(end place, columns int) string {
 	if len(text) == 0 {
 		return ""
 	}
-	return "\x1b[90m" + string(text) + "\x1b[0m"
+	if e.NoColour {
+		return termtext.Paint("2", string(text))
+	}
+	return termtext.Paint("90", string(text))
 }
 
 // complete completes the word before the cursor as far as it is clear, or else lists what it may be.

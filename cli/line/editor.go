@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/evald/evald/internal/base/termtext"
 )
 
 // ErrInterrupted is returned after Ctrl-C.
@@ -24,6 +26,8 @@ type Editor struct {
 	Complete func(line string) (start int, words []string)
 	// Hint returns what may follow the line. It is shown dimmed behind it. It may be nil.
 	Hint func(line string) string
+	// NoColour makes the hint faint instead of grey. It must still look different from the line.
+	NoColour bool
 
 	in       *bufio.Reader
 	out      io.Writer
@@ -49,7 +53,7 @@ type Terminal struct {
 
 // New returns an editor for a terminal.
 func New(in io.Reader, out io.Writer, t Terminal) *Editor {
-	return &Editor{in: bufio.NewReader(in), out: out, terminal: t}
+	return &Editor{in: bufio.NewReader(in), out: termtext.NewWriter(out), terminal: t}
 }
 
 // Read shows the prompt and returns the line that the user enters. Ctrl-C returns ErrInterrupted, and Ctrl-D on an empty
@@ -143,7 +147,7 @@ func (e *Editor) press(k key) (done bool, err error) {
 	case keyDown:
 		e.recall(e.past + 1)
 	case keyClear:
-		io.WriteString(e.out, "\x1b[H\x1b[2J")
+		io.WriteString(e.out, termtext.ClearScreen())
 		e.row = 0
 	case keyTab:
 		e.complete()

@@ -197,6 +197,20 @@ func TestDrawing(t *testing.T) {
 	}
 }
 
+// The prompt may have an address from a server, the line may come from the history file, and hints come from functions' headers.
+func TestControlsAreEscaped(t *testing.T) {
+	e, s := edit(t, 80, "\x10\t") // Ctrl-P and Tab
+	e.History = []string{"a\x1b[2J"}
+	e.Hint = func(string) string { return " hint\a" }
+	e.Complete = func(line string) (int, []string) { return len(line), []string{"x\b", "y\u009b"} }
+	e.prompt, e.past = "\x1b[H> ", 1
+	e.edit()
+	const line = `\x1b[H> a\x1b[2J`
+	if got, want := s.String(), line+"\n"+`x\x08  y\u009b`+"\n"+line+` hint\x07`; got != want || s.column != len(line) {
+		t.Errorf("the screen has %q and the cursor in column %d, want %q and %d", got, s.column, want, len(line))
+	}
+}
+
 func TestCompletion(t *testing.T) {
 	words := []string{"get ", "getdel ", "set "}
 	complete := func(line string) (int, []string) {

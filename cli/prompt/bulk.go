@@ -15,7 +15,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // sendInput copies the input byte for byte, except for two forms of text that are not valid RESP: what begins with a byte order
@@ -88,7 +87,7 @@ func (c *client) bulk(ctx context.Context) error {
 		replies++
 		if isError(v) {
 			failed++
-			fmt.Fprintln(c.Err, reply.Harmless(v.Text))
+			fmt.Fprintln(c.Err, v.Text)
 		}
 	}
 	fmt.Fprintf(c.Out, "Last reply received from server.\nerrors: %d, replies: %d\n", failed, replies)

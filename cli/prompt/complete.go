@@ -91,7 +91,7 @@ func (a *assistant) hint(line string) string {
 	if text != "" && last != "" {
 		text = " " + text
 	}
-	return reply.Harmless(text)
+	return text
 }
 
 // complete returns the words that can stand in place of the last one.

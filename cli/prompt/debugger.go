@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli/line"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -140,20 +141,20 @@ func (c *client) debugLines(v reply.Value) (ended bool) {
 		if e.Text == "<endsession>" {
 			return true
 		}
-		color, text := "", reply.Harmless(e.Text)
+		color := ""
 		switch {
-		case !c.OutTerminal:
+		case !c.OutTerminal || c.NoColour:
 		case strings.HasPrefix(e.Text, "->"):
-			color = "\x1b[33m" // the line that runs next
+			color = "33" // the line that runs next
 		case strings.HasPrefix(e.Text, "<error>"):
-			color = "\x1b[31m"
+			color = "31"
 		case strings.HasPrefix(e.Text, "<"): // a value, a call or its reply
-			color = "\x1b[35m"
+			color = "35"
 		}
 		if color == "" {
-			fmt.Fprintln(c.Out, text)
+			fmt.Fprintln(c.Out, e.Text)
 		} else {
-			fmt.Fprintln(c.Out, color+text+"\x1b[0m")
+			fmt.Fprintln(c.Out, termtext.Paint(color, e.Text))
 		}
 		return false
 	})

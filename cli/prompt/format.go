@@ -41,8 +41,8 @@ func (f Form) format(v reply.Value, between string) string {
 	return b.String()
 }
 
-// Typed returns a reply in FormTyped, for a terminal.
-func Typed(v reply.Value) string { return reply.Harmless(FormTyped.format(v, "")) }
+// Typed returns a reply in FormTyped.
+func Typed(v reply.Value) string { return FormTyped.format(v, "") }
 
 func (f Form) quote() func(string) string {
 	if f == FormPerson {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/base/termtext"
 )
 
 // Terminal is the terminal of a person.
@@ -34,9 +34,8 @@ func (c *client) prompt(ctx context.Context) error {
 	go c.assistant.load(ctx, c.session.Server)
 	past := openHistory(c.History)
 	editor := line.New(c.In, c.Out, c.terminal())
+	editor.NoColour = c.NoColour
 	editor.History, editor.Hint, editor.Complete = past.lines, c.assistant.hint, c.assistant.complete
-	c.out.Writer = c.Out
-	c.Out = &c.out
 	for {
 		if c.RESP3 {
 			c.alive() // prints the messages that have come meanwhile
@@ -118,9 +117,7 @@ func (c *client) local(ctx context.Context, args []string) (leave, own bool) {
 	case "exit", "quit":
 		return true, true
 	case "help", "?":
-		var text strings.Builder
-		c.assistant.help(&text, args[1:])
-		io.WriteString(c.Out, reply.Harmless(text.String()))
+		c.assistant.help(c.Out, args[1:])
 		return false, true
 	case "connect":
 		c.move(ctx, args[1:])
@@ -129,7 +126,7 @@ func (c *client) local(ctx context.Context, args []string) (leave, own bool) {
 		c.watchAtPrompt(ctx, args[1:])
 		return false, true
 	case "clear":
-		io.WriteString(c.Out, "\x1b[H\x1b[2J")
+		io.WriteString(c.Out, termtext.ClearScreen())
 		return false, true
 	}
 	return false, false

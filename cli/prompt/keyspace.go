@@ -69,7 +69,7 @@ func (c *client) scan(ctx context.Context) error {
 			}
 			b.WriteString(k + "\n")
 		}
-		_, err := fmt.Fprint(c.Out, b.String())
+		_, err := fmt.Fprint(c.replies, b.String())
 		return err
 	})
 }

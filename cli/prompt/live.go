@@ -131,7 +131,7 @@ func (w *liveWatch) update(message string) error {
 	case isError(v) && watchRetryable.MatchString(v.Text):
 		return serverError(v.Text)
 	case isError(v) && w.Fail:
-		fmt.Fprintln(w.Err, reply.Harmless(v.Text))
+		fmt.Fprintln(w.Err, v.Text)
 		return ErrFailed
 	}
 	if w.lost = false; message == w.seen {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/base/termtext"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
@@ -28,6 +29,8 @@ type Options struct {
 	Terminal *Terminal
 	// OutTerminal says that a person reads the output, whatever the input is.
 	OutTerminal bool
+	// NoColour keeps colours from a terminal.
+	NoColour bool
 
 	Args     []string      // the command; without one the commands come from In
 	Form     Form          // of replies
@@ -61,7 +64,8 @@ type client struct {
 	session
 	form      Form            // never FormAuto
 	assistant *assistant      // nil unless a person types
-	out       output          // replaces Out then
+	out       output          // between Out and a Terminal
+	replies   io.Writer       // Out, which escapes control characters, or its destination where replies must be exact
 	shards    *remote.Cluster // that a report covers; nil for one server
 
 	headers   *guide // for calls with named arguments; nil until one needs it
@@ -72,6 +76,15 @@ type client struct {
 // newClient connects to the server.
 func newClient(ctx context.Context, o Options) (*client, error) {
 	c := &client{Options: o, form: o.Form}
+	exact := o.Out
+	if o.Terminal != nil {
+		c.out.Writer, exact = o.Out, &c.out
+	}
+	c.Out, c.Err = termtext.NewWriter(exact), termtext.NewWriter(o.Err)
+	c.replies = c.Out
+	if !o.OutTerminal || o.Form == FormRaw {
+		c.replies = exact
+	}
 	if c.form == FormAuto {
 		c.form = FormRaw
 		if o.OutTerminal {
@@ -84,7 +97,7 @@ func newClient(ctx context.Context, o Options) (*client, error) {
 	}
 	c.session = session{
 		Server: o.Server,
-		warn:   func(text string) { fmt.Fprintln(o.Err, "evald: "+reply.Harmless(text)) },
+		warn:   func(text string) { fmt.Fprintln(c.Err, "evald: "+text) },
 		pushed: func(v reply.Value) {
 			if show {
 				c.print(nil, v)
@@ -163,7 +176,7 @@ func (c *client) once(ctx context.Context, args []string) error {
 		return err
 	}
 	if c.Fail && isError(v) {
-		fmt.Fprintln(c.Err, reply.Harmless(v.Text))
+		fmt.Fprintln(c.Err, v.Text)
 		return ErrFailed
 	}
 	return c.show(args, v)
@@ -252,7 +265,7 @@ func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 			return v, err
 		}
 		if len(c.Args) == 0 && (c.Follow || c.Terminal != nil) {
-			fmt.Fprintln(c.Out, reply.Harmless(told))
+			fmt.Fprintln(c.Out, told)
 		}
 	}
 }
@@ -271,16 +284,13 @@ func (c *client) print(args []string, v reply.Value) {
 	if !isNamed {
 		text = form.format(v, c.Between)
 	}
-	if c.form == FormPerson {
-		text = reply.Harmless(text)
-	}
 	if form == FormRaw {
 		after = c.After
 	}
 	if page && strings.HasSuffix(text, "\n") {
 		after = ""
 	}
-	io.WriteString(c.Out, text+after)
+	io.WriteString(c.replies, text+after)
 }
 
 // isText reports whether the reply of a command is a page for people, which would be unreadable in quotes.

@@ -48,7 +48,7 @@ type session struct {
 // serverError is an error reply.
 type serverError string
 
-func (e serverError) Error() string { return reply.Harmless(string(e)) }
+func (e serverError) Error() string { return string(e) }
 
 // connect opens the connection, logs in and chooses the protocol and the database.
 func (s *session) connect(ctx context.Context) error {

@@ -216,12 +216,18 @@ func TestHarmless(t *testing.T) {
 		Reply: scripts.Reply{Nil: "always"}}}
 	a.commands = map[string]*doc{"fcall": {name: "FCALL"}}
 	var out bytes.Buffer
-	c := &client{assistant: a, Options: Options{Out: &out}}
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	c, err := newClient(t.Context(), Options{Out: &out, Server: Server{Addr: addr, Dial: dial}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	c.assistant = a
 	c.local(t.Context(), []string{"help", "f"})
-	for _, got := range []string{out.String(), a.hint("fcall f 0 ")} {
-		if !strings.Contains(got, "a?[2J") || strings.Contains(got, "\x1b") {
-			t.Errorf("a function's header: %q", got)
-		}
+	if got := out.String(); !strings.Contains(got, `a\x1b[2J`) || strings.Contains(got, "\x1b") {
+		t.Errorf("help shows a function's header as %q, want escapes", got)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/base/termtext"
 )
 
 // stat prints a line with the server's load each second.
@@ -85,7 +86,8 @@ func (c *client) latency(ctx context.Context, history bool) error {
 			took := time.Since(sent)
 			least, most, sum, count = min(least, took), max(most, took), sum+took, count+1
 			if person {
-				fmt.Fprintf(c.Out, "\r\x1b[Kmin: %.2f, max: %.2f, avg: %.3f ms (%d samples)", ms(least), ms(most), ms(sum)/float64(count), count)
+				fmt.Fprintf(c.Out, "%smin: %.2f, max: %.2f, avg: %.3f ms (%d samples)", termtext.ClearLine(),
+					ms(least), ms(most), ms(sum)/float64(count), count)
 			}
 			ended := !ctxtime.Sleep(ctx, 10*time.Millisecond)
 			if passed := time.Since(begun); ended || passed >= limit && (history || !person) {

@@ -57,9 +57,15 @@ func open(t *testing.T, addr string, args ...string) *terminal {
 
 func start(t *testing.T, addr string, args ...string) *terminal {
 	t.Helper()
+	return startWith(t, nil, addr, args...)
+}
+
+// startWith is start with more environment variables.
+func startWith(t *testing.T, env []string, addr string, args ...string) *terminal {
+	t.Helper()
 	x := &terminal{t: t, home: t.TempDir(), news: make(chan struct{}, 1)}
 	x.cmd = exec.Command("evald", append([]string{"cli", "--addr", addr}, args...)...)
-	x.cmd.Env = []string{"HOME=" + x.home, "TERM=xterm"}
+	x.cmd.Env = append([]string{"HOME=" + x.home, "TERM=xterm"}, env...)
 	tty, err := pty.StartWithSize(x.cmd, &pty.Winsize{Rows: 50, Cols: 200})
 	if err != nil {
 		t.Fatal(err)
@@ -175,6 +181,17 @@ func (x *terminal) learn() {
 		}
 	}
 	x.t.Fatal("there is never a hint")
+}
+
+func TestNoColor(t *testing.T) {
+	x := startWith(t, []string{"NO_COLOR=1"}, evaldtest.Start(t).Addr())
+	x.expect("> ")
+	x.complete("fcall lock_acquire ", "\x1b[2mnumkeys lock") // faint is not a colour
+}
+
+func TestErrorsAreEscaped(t *testing.T) {
+	x := open(t, evaldtest.Start(t).Addr())
+	x.line(`eval "return redis.error_reply('ERR \x1b[2J\xc2\x9b')" 0`, `(error) ERR \x1b[2J\u009b`)
 }
 
 func TestState(t *testing.T) {

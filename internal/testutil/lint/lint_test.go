@@ -118,7 +118,8 @@ func rooms() []room {
 		{"internal/lua/luaextra", []string{"internal/base/calendar", "scripting/lua"}},
 		{"project/luatest", []string{"client/respclient", "internal/base/calendar", "internal/lua/luaextra", "internal/wire/reply",
 			"project", "scripting/check", "scripting/lua", "scripts", "github.com/tidwall/resp"}},
-		{"project", []string{"internal/base/textfile", "internal/lua/luasource", "internal/lua/projectfile", "scripting/lua/..."}},
+		{"project", []string{"internal/base/termtext", "internal/base/textfile", "internal/lua/luasource", "internal/lua/projectfile",
+			"scripting/lua/..."}},
 		{"examples", []string{"client/...", "examples/tickets/functions", "github.com/redis/go-redis/v9/..."}},
 		{"client/respclient", []string{"internal/base/tcpconn", "internal/wire/reply", "github.com/tidwall/resp"}},
 		{"client", []string{"client/...", "internal/base/ctxtime", "internal/wire/safecall", "scripts", "github.com/redis/go-redis/v9/...",
@@ -127,8 +128,8 @@ func rooms() []room {
 			"internal/tool/ownkeys",
 			"internal/wire/reply", "scripts", "github.com/HdrHistogram/hdrhistogram-go", "github.com/schollz/progressbar/v3",
 			"github.com/tidwall/resp", "golang.org/x/sys/unix"}},
-		{"cli/line", []string{"golang.org/x/text/width"}},
-		{"cli/prompt", []string{"cli/line", "client/respclient", "internal/base/ctxtime", "internal/base/tcpconn",
+		{"cli/line", []string{"internal/base/termtext", "golang.org/x/text/width"}},
+		{"cli/prompt", []string{"cli/line", "client/respclient", "internal/base/ctxtime", "internal/base/tcpconn", "internal/base/termtext",
 			"internal/base/textfile", "internal/tool/remote", "internal/wire/reply", "scripting/check", "scripts"}},
 		{"cli", []string{"bench", "cli/line", "cli/prompt", "client/...", "command", "generate", "internal/base/calendar",
 			"internal/base/ctxtime", "internal/base/files", "internal/base/slots", "internal/base/tcpconn", "internal/base/textfile",
@@ -138,7 +139,7 @@ func rooms() []room {
 			"internal/tool/ownkeys", "internal/tool/record", "internal/tool/verify",
 			"internal/tool/transfer", "internal/wire/reply", "project/...", "scripting", "scripting/check", "scripting/types", "scripts",
 			"internal/lua/projectfile", "github.com/fsnotify/fsnotify", "github.com/rogpeppe/go-internal/diff",
-			"internal/lua/statements", "internal/tool/scriptdump",
+			"internal/lua/statements", "internal/tool/scriptdump", "internal/base/termtext",
 			"github.com/tidwall/resp", "github.com/urfave/cli/v2", "golang.org/x/term"}},
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
 		{"evaldtest", []string{"client/respclient", "project", "server", "server/logs", "github.com/tidwall/resp"}}, // its users compile these
@@ -219,6 +220,7 @@ func rooms() []room {
 		{"internal/base/storeformat", nil},
 		{"internal/base/searchsetting", nil},
 		{"internal/base/files", nil},
+		{"internal/base/termtext", nil},
 		{"internal/base/textfile", nil},
 		{"internal/base/murmur", nil},
 		{"internal/base/libm", nil},
@@ -599,6 +601,12 @@ func banned() []struct {
 	applies   func(f file) bool
 } {
 	engine := func(f file) bool { return pure(f) && !f.test }
+	prints := func(f file) bool {
+		return !f.test && slices.ContainsFunc([]string{"cli", "bench", "project", "internal/tool"}, func(dir string) bool {
+			return in(path.Dir(f.path), dir)
+		})
+	}
+	const unescaped = "print through cli.App, which escapes control characters"
 	type ban = struct {
 		call, why string
 		applies   func(f file) bool
@@ -606,6 +614,11 @@ func banned() []struct {
 	return []ban{
 		{"os.Getenv", "options of tests are flags", func(f file) bool { return f.test }},
 		{"os.LookupEnv", "options of tests are flags", func(f file) bool { return f.test }},
+		{"os.Stdout", unescaped, prints},
+		{"os.Stderr", unescaped, prints},
+		{"fmt.Print", unescaped, prints},
+		{"fmt.Printf", unescaped, prints},
+		{"fmt.Println", unescaped, prints},
 		{"time.Now", "the engine is told the time", engine},
 		{"time.Since", "the engine is told the time", engine},
 		{"time.Until", "the engine is told the time", engine},

@@ -14,7 +14,6 @@ import (
 
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Run writes the keys and libraries of a server to the file at path, which appears only once it is complete. It fails if slots
@@ -52,9 +51,9 @@ func (o Export) Run(ctx context.Context, from Server, path string) error {
 	}
 	for _, library := range x.unloadable {
 		if o.For == "" {
-			fmt.Fprintf(o.Err, "warning: Redis will not start on this file (use --for redis): library %s\n", reply.Harmless(library))
+			fmt.Fprintf(o.Err, "warning: Redis will not start on this file (use --for redis): library %s\n", library)
 		} else {
-			fmt.Fprintf(o.Err, "left out library %s\n", reply.Harmless(library))
+			fmt.Fprintf(o.Err, "left out library %s\n", library)
 		}
 	}
 	if n := src.missing.Len(); n > 0 {

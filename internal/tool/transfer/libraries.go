@@ -101,7 +101,7 @@ func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 			continue
 		}
 		for i, source := range refused {
-			fmt.Fprintf(log, "skipping library %s: %s cannot load it: %s\n", reply.Harmless(libraryNameOf(source)), t.addr, reasons[i])
+			fmt.Fprintf(log, "skipping library %s: %s cannot load it: %s\n", libraryNameOf(source), t.addr, reasons[i])
 		}
 		l.skipped = len(refused)
 		return nil

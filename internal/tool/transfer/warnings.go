@@ -12,7 +12,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 const indexesNotCopied = "warning: search indexes are not copied: create them again with FT.CREATE"
@@ -44,7 +43,7 @@ func warnOfUnexportedJobs(w io.Writer, src *dataset) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(jobs)) {
 		fmt.Fprintf(w, "warning: the file lacks %s and %s of %s; only a backup has them\n",
-			count(jobs[name], "waiting job"), count(letters[name], "dead letter"), reply.Harmless(name))
+			count(jobs[name], "waiting job"), count(letters[name], "dead letter"), name)
 	}
 }
 
@@ -66,7 +65,7 @@ func warnOfIdleConsumers(w io.Writer, c *respclient.Client) {
 	for _, r := range remote.Registrations(c) {
 		if r["kind"].String() == "consumer" {
 			fmt.Fprintf(w, "warning: imported stream entries wait for the next XADD, or for TRIGGER BACKFILL %s\n",
-				reply.Harmless(r["name"].String()))
+				r["name"].String())
 		}
 	}
 }

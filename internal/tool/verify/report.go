@@ -231,7 +231,7 @@ func (r *Report) WriteDifferences(w io.Writer) {
 		} else if row.Function && r.Tolerance > 0 {
 			note = " (a function reads each server's own clock)"
 		}
-		fmt.Fprintf(w, "%s: the %s differs%s\n  #%d: %s\n", reply.Harmless(row.Name), d.What, note, d.Line, d.Call)
+		fmt.Fprintf(w, "%s: the %s differs%s\n  #%d: %s\n", row.Name, d.What, note, d.Line, d.Call)
 		results(d)
 	}
 	for _, d := range r.KeyExamples {
@@ -246,7 +246,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	t, calls, different, raced := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), 0, 0, 0
 	fmt.Fprintln(t, "name\tcalls\tequal\ttime\trandom\torder\tinternal\texpiry\tskipped\tdifferent\terrors\treproduced")
 	for _, row := range r.Rows {
-		fmt.Fprint(t, reply.Harmless(row.Name))
+		fmt.Fprint(t, row.Name)
 		for _, n := range []int{row.Calls, row.Passed, row.Depends[byTime], row.Depends[byChance], row.Depends[byOrder],
 			row.Depends[byInternals], row.Raced, row.Skipped, row.Different, row.Errors} {
 			fmt.Fprintf(t, "\t%d", n)
@@ -264,12 +264,12 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	for _, row := range r.Rows {
 		if row.Errors == row.Calls && row.Skipped == 0 {
-			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need a snapshot\n", reply.Harmless(row.Name))
+			fmt.Fprintf(t, "warning: every call of %s fails on both sides: it may need a snapshot\n", row.Name)
 		}
 	}
 	_, warnings := r.unproven()
 	for _, warning := range slices.Concat(r.Notes, warnings) {
-		fmt.Fprintln(t, "warning:", reply.Harmless(warning))
+		fmt.Fprintln(t, "warning:", warning)
 	}
 	if text := r.Reproduced(); text != "" {
 		fmt.Fprintln(t, "reproduced:", text)
@@ -278,7 +278,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		fmt.Fprintf(t, "not compared: %d calls that met an expiry on one side only\n", raced)
 	}
 	for _, gap := range r.Gaps() {
-		fmt.Fprintln(t, "not verified:", reply.Harmless(gap))
+		fmt.Fprintln(t, "not verified:", gap)
 	}
 	fmt.Fprintf(t, "%d of %d calls and %d of %d keys differ; TTLs are compared to within %d ms\n", different, calls, r.DifferentKeys, r.Keys,
 		r.Tolerance)

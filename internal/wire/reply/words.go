@@ -6,24 +6,12 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/evald/evald/engine/quote"
 )
 
 // Quote renders bytes between double quotes, with escapes for all but printable ASCII.
 func Quote(b string) string { return string(quote.Append(nil, []byte(b))) }
-
-// Harmless returns a text of a server for a terminal, which would obey control characters. Clients and scripts can put these
-// into errors, statuses and the sources of functions.
-func Harmless(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' {
-			return '?'
-		}
-		return r
-	}, text)
-}
 
 // errQuotes is the text redis-cli prints.
 //
@@ -123,7 +111,7 @@ func plain(w string) bool {
 	return w != ""
 }
 
-// OneLine returns the text of an error as one Harmless line.
+// OneLine returns the text of an error as one line.
 func OneLine(err error) string {
-	return strings.Join(strings.FieldsFunc(Harmless(err.Error()), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+	return strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }
