@@ -15,11 +15,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/internal/base/httporigin"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/server"
 )
@@ -102,17 +102,12 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	if !isLocal(r) && r.TLS == nil {
-		http.Error(w, "Remote access to the console requires TLS: set http-tls, or use an SSH tunnel.", http.StatusForbidden)
+	if from := httporigin.Of(r); !from.Local() && !from.TLS {
+		http.Error(w, "Remote access to the console requires TLS: set http-tls, or use an SSH tunnel. "+
+			"A proxy on this machine that serves HTTPS must send X-Forwarded-Proto: https.", http.StatusForbidden)
 		return
 	}
 	c.handler.ServeHTTP(w, r)
-}
-
-// isLocal reports whether a request comes from this machine.
-func isLocal(r *http.Request) bool {
-	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && from.Addr().Unmap().IsLoopback()
 }
 
 // pages serves the embedded files. A browser keeps them, and asks each time whether they have changed.
@@ -166,10 +161,7 @@ func (c *Console) dial(r *http.Request, user, password string) net.Conn {
 	if s == nil {
 		return nil
 	}
-	p := peer{remote: &net.TCPAddr{}, local: &net.TCPAddr{}, user: userName(user), password: password}
-	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
-		p.remote = net.TCPAddrFromAddrPort(from)
-	}
+	p := peer{remote: net.TCPAddrFromAddrPort(httporigin.Of(r).Addr), local: &net.TCPAddr{}, user: userName(user), password: password}
 	if at, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		p.local = at
 	}

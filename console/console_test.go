@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -28,6 +29,7 @@ type browser struct {
 	from          string // address
 	cookie, token string
 	secure        bool
+	proxy         http.Header // what an HTTPS proxy adds; nil without one
 }
 
 // newConsole returns the console of a running server, and a browser on the same machine.
@@ -66,6 +68,7 @@ func (b *browser) send(path, body string, headers ...string) (int, string) {
 	if b.secure {
 		r.TLS = &tls.ConnectionState{}
 	}
+	maps.Copy(r.Header, b.proxy)
 	if b.cookie != "" {
 		r.Header.Set("Cookie", b.cookie)
 	}
@@ -88,11 +91,12 @@ func (b *browser) login(user, password string) int {
 	if b.secure {
 		r.TLS = &tls.ConnectionState{}
 	}
+	maps.Copy(r.Header, b.proxy)
 	w := httptest.NewRecorder()
 	b.console.ServeHTTP(w, r)
 	if w.Code == http.StatusOK {
 		cookie := w.Result().Cookies()[0]
-		if !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.Secure != b.secure {
+		if !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.Secure != (b.secure || b.proxy != nil) {
 			b.t.Errorf("the cookie is %v", cookie)
 		}
 		var answer struct{ Token string }
@@ -243,6 +247,41 @@ func TestOthers(t *testing.T) {
 	}
 	if code := far.login("ann", "secret"); code != http.StatusOK {
 		t.Errorf("another machine with TLS and a password: %d", code)
+	}
+}
+
+// TestProxy: a browser behind a proxy on this machine is remote.
+func TestProxy(t *testing.T) {
+	local := newConsole(t, Options{}, "ACL SETUSER ann on >secret +@all ~*", "CONFIG SET protected-mode no")
+	b := &browser{t: t, console: local.console, from: local.from, proxy: http.Header{"X-Forwarded-For": {"127.0.0.1"}}}
+	if code := b.login("ann", "secret"); code != http.StatusForbidden {
+		t.Errorf("a login without TLS: got %d, want 403", code)
+	}
+	b.proxy.Set("X-Forwarded-Proto", "https")
+	for _, user := range []string{"", "default"} {
+		if code := b.login(user, "any"); code != http.StatusUnauthorized {
+			t.Errorf("a login as %q, which has no password: got %d, want 401", user, code)
+		}
+	}
+	local.login("", "")
+	b.cookie, b.token = local.cookie, local.token
+	if code, _ := b.send("run", `{"Commands": [["PING"]]}`); code != http.StatusUnauthorized {
+		t.Errorf("a local session through the proxy: got %d, want 401", code)
+	}
+	if got := local.run("PING"); got != `["PONG"]` {
+		t.Errorf("the local session afterwards: got %s, want PONG", got)
+	}
+	if code := b.login("ann", "secret"); code != http.StatusOK {
+		t.Fatalf("a login with a password: got %d, want 200", code)
+	}
+	if got := b.run("CLIENT", "INFO"); !strings.Contains(got, " addr=0.0.0.0:5000 ") {
+		t.Errorf("the server sees %s, want an address that is not local", got)
+	}
+	for range freeTries {
+		b.login("ann", "wrong")
+	}
+	if proxied, direct := b.login("ann", "secret"), local.login("ann", "secret"); proxied != http.StatusTooManyRequests || direct != http.StatusOK {
+		t.Errorf("after guesses through the proxy: got %d there and %d locally, want 429 and 200", proxied, direct)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/evald/evald/internal/base/httporigin"
 )
 
 // A session is a user in a browser. The browser has its id in a cookie, which scripts cannot read. With each request that may
@@ -31,7 +33,7 @@ const (
 
 type session struct {
 	id, token, user, password string
-	remote                    bool // it began on another machine, so its user needs a password
+	remote                    bool // it began on another machine or through a proxy, so its user needs a password
 
 	life   context.Context // ends with the session
 	cancel context.CancelFunc
@@ -66,7 +68,8 @@ func (l *sessions) add(s *session) {
 	l.byID[s.id] = s
 }
 
-// find returns the session of a request's cookie, or nil.
+// find returns the session of a request's cookie, or nil. Local and remote requests never share a session: a local one may lack a
+// password, and its connections have the permissions of local clients.
 func (l *sessions) find(r *http.Request) *session {
 	id, err := r.Cookie(cookie(r))
 	if err != nil {
@@ -74,7 +77,10 @@ func (l *sessions) find(r *http.Request) *session {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.byID[id.Value]
+	if s := l.byID[id.Value]; s != nil && s.remote != httporigin.Of(r).Local() {
+		return s
+	}
+	return nil
 }
 
 func (l *sessions) all() []*session {
@@ -235,7 +241,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		fail(w, status(errNoServer), errNoServer)
 		return
 	}
-	from := network(r)
+	origin := httporigin.Of(r)
+	from := network(origin.Addr.Addr())
 	if who.User != "" {
 		if wait := c.failures.begin(from, time.Now()); wait > 0 {
 			seconds := strconv.Itoa(int(wait/time.Second) + 1)
@@ -244,7 +251,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if !isLocal(r) && (who.User == "" || server.TakesAnyPassword(who.User)) {
+	if !origin.Local() && (who.User == "" || server.TakesAnyPassword(who.User)) {
 		fail(w, http.StatusUnauthorized, errors.New("log in as a user with a password: remote access requires one"))
 		return
 	}
@@ -259,11 +266,11 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	if previous := c.sessions.find(r); previous != nil {
 		c.sessions.remove(previous)
 	}
-	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, remote: !isLocal(r), used: time.Now()}
+	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, remote: !origin.Local(), used: time.Now()}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	s.give(conn)
 	c.sessions.add(s)
-	http.SetCookie(w, &http.Cookie{Name: cookie(r), Value: s.id, Path: "/console/", HttpOnly: true, Secure: r.TLS != nil,
+	http.SetCookie(w, &http.Cookie{Name: cookie(r), Value: s.id, Path: "/console/", HttpOnly: true, Secure: origin.TLS,
 		SameSite: http.SameSiteStrictMode})
 	c.showSession(w, r, s)
 }
@@ -329,9 +336,7 @@ func (f *failures) succeed(from string) {
 }
 
 // network returns by what tries are counted: an IPv4 address, or the IPv6 network of which one machine can have every address.
-func network(r *http.Request) string {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	addr := from.Addr().Unmap()
+func network(addr netip.Addr) string {
 	if addr.Is6() {
 		prefix, _ := addr.Prefix(64)
 		return prefix.String()

@@ -23,6 +23,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/evald/evald/internal/base/httporigin"
 )
 
 // A Shard is one shard process of the machine.
@@ -98,12 +100,13 @@ func (f *front) proxy(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	prefix := "/shard/" + number
+	from := httporigin.Of(r) // the shard cannot tell: ReverseProxy removes the headers of other proxies
 	proxy := &httputil.ReverseProxy{Transport: &f.transport, ErrorLog: slog.NewLogLogger(f.o.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", all[i].Addr
 			p.Out.Header.Set(tokenHeader, f.o.Token)
-			p.Out.Header.Set(clientHeader, r.RemoteAddr)
-			p.Out.Header.Set(tlsHeader, strconv.FormatBool(r.TLS != nil))
+			p.Out.Header.Set(clientHeader, from.Addr.String())
+			p.Out.Header.Set(tlsHeader, strconv.FormatBool(from.TLS))
 		},
 		ModifyResponse: func(answer *http.Response) error { // each shard has its own sessions
 			for j, c := range answer.Cookies() {
