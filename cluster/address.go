@@ -59,6 +59,8 @@ func ParseAddr(addr string, offset int) (Node, error) {
 		return Node{}, err
 	}
 	switch peer = cmp.Or(peer, port+offset); {
+	case strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }): // CLUSTER NODES has no escapes
+		return Node{}, fmt.Errorf("%q is not a host name or an IP address", host)
 	case !validPort(peer):
 		return Node{}, fmt.Errorf("the peer port of %s would be %d: set cluster-port, or write %[1]s@PEERPORT", addr, peer)
 	case peer == port:

@@ -139,11 +139,14 @@ func (c *collector) collectWaits(p page, script, name string, waits *delay.Stats
 	}
 }
 
-// cutUser splits a line of INFO that ends with a user's name, and returns that as a label.
+// cutUser splits a line of INFO that ends with a user's name, and returns that as a label. INFO has unusual names in hex. They stay so
+// only if they are not UTF-8, which a label must be.
 func cutUser(value string) (fields, user string) {
 	fields, user, _ = strings.Cut(value, ",name=")
-	if !utf8.ValidString(user) {
-		user = "hex " + hex.EncodeToString([]byte(user)) // no user's name has a space
+	if digits, ok := strings.CutPrefix(user, "hex "); ok {
+		if name, _ := hex.DecodeString(digits); utf8.Valid(name) {
+			user = string(name)
+		}
 	}
 	return fields, user
 }

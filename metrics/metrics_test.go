@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/console"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server"
@@ -122,13 +123,44 @@ func TestPage(t *testing.T) {
 	}
 }
 
+// The supervisor of shards passes on that a request has come through a proxy.
+func TestProxyBeforeSupervisor(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := slog.New(slog.DiscardHandler)
+	newSite(t, func(o *Options) { o.Listener, o.Token, o.Console = l, "token", console.New(console.Options{Log: log}) })
+	supervisor, err := Listen(Options{Log: log, Token: "token", Shards: func() []Shard { return []Shard{{Addr: l.Addr().String()}} }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer supervisor.Close()
+	for _, tt := range []struct {
+		header http.Header
+		want   int
+	}{
+		{http.Header{}, http.StatusOK},
+		{http.Header{"X-Forwarded-For": {"192.0.2.1"}}, http.StatusForbidden},
+		{http.Header{"Forwarded": {"proto=https"}, clientHeader: {"127.0.0.1:1"}}, http.StatusUnauthorized},
+	} {
+		r := httptest.NewRequest("POST", "http://127.0.0.1/shard/0/console/login", strings.NewReader("{}"))
+		r.RemoteAddr, r.Header = "127.0.0.1:5000", tt.header
+		r.Header.Set("Content-Type", "application/json")
+		w := httptest.NewRecorder()
+		if supervisor.http.Handler.ServeHTTP(w, r); w.Code != tt.want {
+			t.Errorf("a login without a password and with %v: got %d, want %d", tt.header, w.Code, tt.want)
+		}
+	}
+}
+
 func TestScriptTimeByUser(t *testing.T) {
 	site, s := newSite(t, nil)
-	for _, user := range []string{"\xff", "\xfe", "a,calls=7"} {
+	for _, user := range []string{"\xff", "\xfe", "a,calls=7", "b\x1c", `b\x1c`} {
 		do(t, s, []string{"ACL", "SETUSER", user, "on", "nopass", "+@all"}, []string{"AUTH", user, "any"}, []string{"EVAL", "return 1", "0"})
 	}
 	_, text := site.get(t.Context(), "/metrics")
-	for _, label := range []string{"hex ff", "hex fe", "a,calls=7"} {
+	for _, label := range []string{"hex ff", "hex fe", "a,calls=7", "b\x1c", `b\\x1c`} {
 		if want := "\nevald_user_script_calls_total{user=\"" + label + "\"} 1\n"; !strings.Contains(text, want) {
 			t.Errorf("the page has no %q", want)
 		}

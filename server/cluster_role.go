@@ -71,7 +71,8 @@ func (m *member) infoReplicas(b *strings.Builder) {
 	replicas := m.topology().Replicas()
 	info.Fields(b, "role", "master", "connected_slaves", len(replicas))
 	for i, n := range replicas {
-		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(lag(n).Seconds()))
+		info.Fields(b, fmt.Sprint("slave", i), info.Parts{"ip", n.Host, "port", n.Port, "state", "online", "offset", n.Match,
+			"lag", int(lag(n).Seconds())})
 	}
 	m.infoFollowers(b)
 }
@@ -81,8 +82,8 @@ func (m *member) infoFollowers(b *strings.Builder) {
 	i, digit := 0, map[bool]int{true: 1}
 	for _, n := range m.view.Nodes {
 		if n.ID != m.view.Self {
-			fmt.Fprintf(b, "follower%d:ip=%s,port=%d,up=%d,voter=%d,offset=%d,lag=%d,rtt_ms=%d\r\n",
-				i, n.Host, n.Port, digit[n.Alive], digit[!n.Learner], n.Match, int(lag(&n).Seconds()), n.RoundTrip.Milliseconds())
+			info.Fields(b, fmt.Sprint("follower", i), info.Parts{"ip", n.Host, "port", n.Port, "up", digit[n.Alive], "voter", digit[!n.Learner],
+				"offset", n.Match, "lag", int(lag(&n).Seconds()), "rtt_ms", n.RoundTrip.Milliseconds()})
 			i++
 		}
 	}
@@ -121,7 +122,8 @@ func (m *member) infoLead(b *strings.Builder) {
 	info.Fields(b, "leader", leader, "leader_since", since, "leader_because", m.view.Why, "relayed_clients", m.relays.Len(),
 		"election_timeout_ms", m.electionTimeout().Milliseconds(), "peer_connection_stalls", stalls, "above_maxmemory", above)
 	for i := range m.view.Nodes {
-		fmt.Fprintf(b, "node%d:%s:%d %s\r\n", i, m.view.Nodes[i].Host, m.view.Nodes[i].Port, m.condition(&m.view.Nodes[i]))
+		n := &m.view.Nodes[i]
+		info.Fields(b, fmt.Sprint("node", i), fmt.Sprintf("%s:%d %s", n.Host, n.Port, m.condition(n)))
 	}
 }
 

@@ -361,15 +361,19 @@ func (s *Server) infoCommandStats(b *strings.Builder) {
 			if u.Calls > 0 {
 				perCall = float64(u.Nanos) / 1000 / float64(u.Calls)
 			}
-			fmt.Fprintf(b, "cmdstat_%s:calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d\r\n",
-				spec.FullName(), u.Calls, u.Nanos/1000, perCall, u.Rejected, u.Failed)
+			info.Fields(b, "cmdstat_"+spec.FullName(), info.Parts{"calls", u.Calls, "usec", u.Nanos / 1000, "usec_per_call", perCall,
+				"rejected_calls", u.Rejected, "failed_calls", u.Failed})
 		}
 	}
 }
 
 func (s *Server) infoErrorStats(b *strings.Builder) {
-	for _, code := range sortedNames(s.stats.ErrorCodes) {
-		fmt.Fprintf(b, "errorstat_%s:count=%d\r\n", code, *s.stats.ErrorCodes[code])
+	counts := map[string]uint64{} // codes such as A:B and A_B share a field
+	for code, n := range s.stats.ErrorCodes {
+		counts[info.Name("errorstat_"+code)] += *n
+	}
+	for _, name := range sortedNames(counts) {
+		info.Fields(b, name, info.Parts{"count", counts[name]})
 	}
 }
 
@@ -382,16 +386,13 @@ func (s *Server) infoLatencyStats(b *strings.Builder) {
 		if u.Calls == 0 || u.Buckets == nil {
 			continue
 		}
-		fmt.Fprintf(b, "latency_percentiles_usec_%s:", spec.FullName())
-		for i, text := range strings.Fields(s.config.LatencyPercentiles) {
-			if i > 0 {
-				b.WriteByte(',')
-			}
+		var parts info.Parts
+		for text := range strings.FieldsSeq(s.config.LatencyPercentiles) {
 			var p float64
 			fmt.Sscan(text, &p)
-			fmt.Fprintf(b, "p%s=%.3f", text, float64(u.Percentile(p))/1000)
+			parts = append(parts, "p"+text, fmt.Sprintf("%.3f", float64(u.Percentile(p))/1000))
 		}
-		b.WriteString("\r\n")
+		info.Fields(b, "latency_percentiles_usec_"+spec.FullName(), parts)
 	}
 }
 

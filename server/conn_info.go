@@ -3,6 +3,8 @@ package server
 import (
 	"fmt"
 	"strings"
+
+	"github.com/evald/evald/internal/base/printable"
 )
 
 // describe returns the client's line in CLIENT LIST, without the line break.
@@ -37,7 +39,7 @@ func (c *conn) describe() string {
 	}
 	user := "(superuser)"
 	if c.User != nil {
-		user = c.User.Name
+		user = printable.Escape(c.User.Name)
 	}
 	obl, oll := c.unsent(), 0
 	if omem > 0 {

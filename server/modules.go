@@ -3,7 +3,6 @@ package server
 // The modules that come with the server.
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
 	"github.com/evald/evald/server/internal/sharding"
 )
 
@@ -95,16 +95,17 @@ func redisTimeSeries(r *scripting.Runtime) command.Module {
 
 func infoModules(s *Server, b *strings.Builder) {
 	for _, m := range s.table.Modules() {
-		fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
+		info.Fields(b, "module", info.Parts{"name", m.Name, "ver", m.Version, "api", 1, "filters", 0, "usedby", "[]", "using", "[]",
+			"options", "[]"})
 	}
 	for _, t := range s.scripts.Types() {
 		if t.Conversion == "running" && !s.converter.allowed() {
 			t.Conversion = "waiting"
 		}
-		fmt.Fprintf(b, "type_%s:library=%s,version=%d,unreadable_version=%d,conversion=%s,scanned=%d,converted=%d,failed=%d\r\n",
-			t.Name, t.Library, t.Version, t.Unreadable, t.Conversion, t.Scanned, t.Converted, t.Failed)
-		if t.LastError != "" { // clients split at commas if there is an equals sign
-			fmt.Fprintf(b, "conversion_error_%s:%s\r\n", t.Name, strings.ReplaceAll(t.LastError, ",", ";"))
+		info.Fields(b, "type_"+t.Name, info.Parts{"library", t.Library, "version", t.Version, "unreadable_version", t.Unreadable,
+			"conversion", t.Conversion, "scanned", t.Scanned, "converted", t.Converted, "failed", t.Failed})
+		if t.LastError != "" {
+			info.Fields(b, "conversion_error_"+t.Name, t.LastError)
 		}
 	}
 }

@@ -5,13 +5,14 @@ package server
 // never keep the server from starting, and never give anybody a right.
 
 import (
-	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // quarantine reports the stored libraries, users and parameters that are inactive.
@@ -58,8 +59,8 @@ const shownAside = 20
 
 func (q *quarantine) info(b *strings.Builder) {
 	list := q.list()
-	fmt.Fprintf(b, "set_aside:%d\r\n", len(list))
+	info.Fields(b, "set_aside", len(list))
 	for i, a := range list[:min(len(list), shownAside)] {
-		fmt.Fprintf(b, "set_aside_%d:kind=%s,name=%q,reason=%q\r\n", i, a.Kind, a.Name, a.Reason)
+		info.Fields(b, "set_aside_"+strconv.Itoa(i), info.Parts{"kind", a.Kind, "name", strconv.Quote(a.Name), "reason", strconv.Quote(a.Reason)})
 	}
 }

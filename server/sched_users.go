@@ -5,13 +5,14 @@ package server
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // userTime is what the scripts and functions of one user have taken. Times are in ns.
@@ -89,13 +90,13 @@ func (sh *scriptShares) resetStats() {
 	}
 }
 
-// info writes the users with the most script time. The name comes last, because it may contain commas.
+// info writes the users with the most script time.
 func (sh *scriptShares) info(b *strings.Builder) {
 	busiest := slices.SortedFunc(maps.Values(sh.users), func(a, b *userTime) int {
 		return cmp.Or(cmp.Compare(b.nanos, a.nanos), strings.Compare(a.name, b.name))
 	})
 	for i, u := range busiest[:min(len(busiest), maxShownUsers)] {
-		fmt.Fprintf(b, "script_user%d:calls=%d,usec=%d,name=%s\r\n", i, u.calls, u.nanos/1000, u.name)
+		info.Fields(b, "script_user"+strconv.Itoa(i), info.Parts{"calls", u.calls, "usec", u.nanos / 1000, "name", info.User(u.name)})
 	}
 }
 

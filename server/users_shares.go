@@ -3,21 +3,22 @@ package server
 // INFO shares: who holds the most of each limit that users share (internal/base/fair). The loop runs this file.
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // maxShownShares bounds the lines for each limit, and so the labels of metrics.
 const maxShownShares = 20
 
-// infoShares writes the name last, because it may contain commas.
+// infoShares writes the users who hold the most of each shared limit.
 func (s *Server) infoShares(b *strings.Builder) {
 	line := 0
 	show := func(pool string, holdings []fair.Holding) {
 		for _, h := range holdings {
-			fmt.Fprintf(b, "user_share%d:pool=%s,held=%d,name=%s\r\n", line, pool, h.Held, h.User)
+			info.Fields(b, "user_share"+strconv.Itoa(line), info.Parts{"pool", pool, "held", h.Held, "name", info.User(h.User)})
 			line++
 		}
 	}

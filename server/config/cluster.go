@@ -9,7 +9,7 @@ func cluster(v *Values) []Parameter {
 			Summary: "A second secret, for a rotation: accepted too, and tried if a node refuses cluster-secret. Hidden from CONFIG GET."},
 		{Name: "cluster-port", Default: "0", Value: Int{To: &v.ClusterPort, Max: 65535}, Mode: Immutable,
 			Summary: "With --cluster or --shards: the port for other nodes; 0 for the one in --cluster, or else port + 10000."},
-		{Name: "cluster-announce-ip", PerNode: true, Default: "", Value: Text{&v.ClusterAnnounceIP},
+		{Name: "cluster-announce-ip", PerNode: true, Default: "", Value: hostName{Text{&v.ClusterAnnounceIP}},
 			Summary: "With --shards and without --cluster: the address or name at which clients and other machines reach this one."},
 		{Name: "cluster-reads", Default: "lease", Value: Enum{&v.ClusterReads, []string{"lease", "quorum"}},
 			Summary: "How reads are kept linearizable: by a leader lease, or by a quorum check per batch. quorum also covers " +
@@ -35,4 +35,15 @@ func cluster(v *Values) []Parameter {
 		{Name: "sentinel-port", Default: "-1", Value: Int{To: &v.SentinelPort, Min: -1, Max: 65535}, Mode: Immutable,
 			Summary: "The port for Sentinel clients; -1 for port + 20000, 0 for none."},
 	}
+}
+
+// hostName is a host, or nothing. Redirects and CLUSTER NODES show it as it is.
+type hostName struct{ Text }
+
+// Set implements Value.
+func (v hostName) Set(text string) error {
+	if text != "" && !ValidHost(text) {
+		return Error("want a host name or an IP address")
+	}
+	return v.Text.Set(text)
 }

@@ -93,6 +93,8 @@ func another(p *Parameter) string {
 		return "normal 1 2 3 slave 4 5 6 pubsub 7 8 9"
 	case *checkedText:
 		return map[string]string{"ts-chunk-size-bytes": "48", "ts-ignore-max-val-diff": "0.5", "ts-compaction-policy": "avg:1h:0"}[p.Name]
+	case hostName:
+		return "node-1.example"
 	case *probability:
 		return "0.125"
 	case Events:

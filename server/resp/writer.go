@@ -48,9 +48,16 @@ func (w *Writer) header(c byte, n int) {
 	w.Buf = append(strconv.AppendInt(append(w.Buf, c), int64(n), 10), '\r', '\n')
 }
 
+// line writes a reply of one line. A line break would end it early, and becomes a space.
 func (w *Writer) line(c byte, s string) {
 	w.Buf = append(w.Buf, c)
 	w.Buf = append(w.Buf, s...)
+	text := w.Buf[len(w.Buf)-len(s):]
+	for i, c := range text {
+		if c == '\r' || c == '\n' {
+			text[i] = ' '
+		}
+	}
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
@@ -123,20 +130,12 @@ func (w *Writer) BulkString(s string) {
 // Status writes a status line.
 func (w *Writer) Status(s string) { w.line('+', s) }
 
-// Error writes an error. A line break would end it early. As in Redis, line breaks at its end are dropped,
-// and others become spaces.
+// Error writes an error. As in Redis, line breaks at its end are dropped, and others become spaces.
 func (w *Writer) Error(msg string) {
 	for len(msg) > 0 && (msg[len(msg)-1] == '\r' || msg[len(msg)-1] == '\n') {
 		msg = msg[:len(msg)-1]
 	}
-	from := len(w.Buf)
 	w.line('-', msg)
-	text := w.Buf[from : len(w.Buf)-2]
-	for i, c := range text {
-		if c == '\r' || c == '\n' {
-			text[i] = ' '
-		}
-	}
 }
 
 // Nil writes the null that stands for a missing string.

@@ -120,3 +120,13 @@ func TestLongRepliesReuseTheirBuffer(t *testing.T) {
 		}
 	}
 }
+
+func TestLineBreaksBecomeSpaces(t *testing.T) {
+	w := Writer{RESP3: true}
+	w.Status("a\r\n+b")
+	w.BigNumber("1\n2")
+	w.Error("ERR c\r\n+d\r\n")
+	if got, want := string(w.Buf), "+a  +b\r\n(1 2\r\n-ERR c  +d\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

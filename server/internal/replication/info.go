@@ -143,8 +143,8 @@ func (r *Replicator) infoStandalone(b *strings.Builder, log *redisrepl.Backlog) 
 func (d *downstream) infoReplicas(b *strings.Builder, prefix string) {
 	for i, p := range d.all {
 		state := [...]string{queuedForSync: "wait_bgsave", syncing: "send_bulk", online: "online"}[p.stage]
-		fmt.Fprintf(b, "%s%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d\r\n", prefix, i, p.host, p.port, state,
-			max(0, p.acked), d.silence(p))
+		info.Fields(b, prefix+strconv.Itoa(i), info.Parts{"ip", p.host, "port", p.port, "state", state, "offset", max(0, p.acked),
+			"lag", d.silence(p)})
 	}
 }
 

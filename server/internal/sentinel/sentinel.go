@@ -112,8 +112,8 @@ func (t *Sentinel) info(x *command.Ctx) error {
 	info.Fields(&b, "redis_version", t.Version, "redis_mode", "sentinel", "run_id", t.id(),
 		"tcp_port", t.Port)
 	b.WriteString("\r\n# Sentinel\r\n")
-	master := fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",
-		t.name(), status, n.Host, n.Port, len(t.Group.View().Nodes)-1, len(t.Group.View().Nodes))
+	master := info.Parts{"name", t.name(), "status", status, "address", fmt.Sprintf("%s:%d", n.Host, n.Port),
+		"slaves", len(t.Group.View().Nodes) - 1, "sentinels", len(t.Group.View().Nodes)}
 	info.Fields(&b, "sentinel_masters", 1, "sentinel_tilt", 0, "sentinel_running_scripts", 0,
 		"sentinel_scripts_queue_length", 0, "sentinel_simulate_failure_flags", 0, "master0", master)
 	x.Reply.Verbatim("txt", b.String())
