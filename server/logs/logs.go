@@ -13,6 +13,9 @@ import (
 	"math"
 	"os"
 	"sync"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/evald/evald/internal/base/files"
 )
@@ -109,15 +112,35 @@ func newHandler(format string, w io.Writer, level slog.Leveler) slog.Handler {
 	}}
 	switch format {
 	case "json":
-		return slog.NewJSONHandler(w, o)
+		return slog.NewJSONHandler(escaped{w}, o)
 	case "logfmt":
-		return slog.NewTextHandler(w, o)
+		return slog.NewTextHandler(escaped{w}, o)
 	}
 	write := func(_ slog.Level, line []byte) error {
 		_, err := w.Write(line)
 		return err
 	}
-	return &text{write: write, level: level, timed: true}
+	return &text{write: write, level: level}
+}
+
+// escaped takes whole records from slog's handlers, and writes as \uXXXX what is still not printable. They leave DEL as it is, and the
+// one for JSON also C1 controls, which terminals obey, and bidirectional overrides.
+type escaped struct{ w io.Writer }
+
+// Write implements io.Writer.
+func (e escaped) Write(record []byte) (int, error) {
+	line := make([]byte, 0, len(record))
+	for _, r := range string(record) {
+		if r == '\n' || unicode.IsPrint(r) {
+			line = utf8.AppendRune(line, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			line = fmt.Appendf(line, `\u%04x`, unit)
+		}
+	}
+	_, err := e.w.Write(line)
+	return len(record), err
 }
 
 // InFile reports whether the log goes to a file and not to standard error.

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// untimed returns a logger of lines without a time.
+// untimed returns a logger that drops the time of its lines.
 func untimed(w *bytes.Buffer, level slog.Leveler) *slog.Logger {
 	return slog.New(&text{level: level, write: func(l slog.Level, line []byte) error {
 		w.WriteString(levelName(l) + " ")
-		w.Write(line)
+		w.Write(line[len("2026-12-17 14:56:21.123 warning "):])
 		return nil
 	}})
 }
@@ -63,6 +63,30 @@ func TestFormats(t *testing.T) {
 		if got := b.String(); !strings.HasSuffix(got, want) || strings.Count(got, "\n") != 1 {
 			t.Errorf("%s: %s", format, got)
 		}
+	}
+}
+
+func TestFormatsEscape(t *testing.T) {
+	const message = "a\nb\r\x1b\x7f\u009b\u202e\U000e0001é"
+	for format, want := range map[string]string{
+		"text":   "a\n\tb" + `\r\x1b\x7f\u009b\u202e\U000e0001é del="\x7f"`,
+		"logfmt": `msg="a\nb\r\x1b\x7f\u009b\u202e\U000e0001é" del=\u007f`,
+		"json":   `"msg":"a\nb\r\u001b\u007f\u009b\u202e\udb40\udc01é","del":"\u007f"}`,
+	} {
+		var b bytes.Buffer
+		slog.New(newHandler(format, &b, Notice)).Info(message, "del", "\x7f")
+		if got := b.String(); !strings.HasSuffix(got, want+"\n") {
+			t.Errorf("%s: got %q, want it to end with %q", format, got, want)
+		}
+	}
+}
+
+func TestSyslogRecordIsOneLine(t *testing.T) {
+	var got string
+	write := func(_ slog.Level, line []byte) error { got = string(line); return nil }
+	slog.New(&text{write: write, level: Notice, syslog: true}).Info("a\n<0>b", "stack", "c\nd")
+	if want := `a\n<0>b stack=\nc\nd` + "\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

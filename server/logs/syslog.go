@@ -29,5 +29,5 @@ func newSyslog(facility, ident string, level slog.Leveler) (slog.Handler, error)
 			return w.Debug(s)
 		}
 	}
-	return &text{write: write, level: level}, nil
+	return &text{write: write, level: level, syslog: true}, nil
 }

@@ -1,13 +1,14 @@
 package logs
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
-	"unicode"
-	"unicode/utf8"
+
+	"github.com/evald/evald/internal/base/printable"
 )
 
 // text is a slog.Handler that writes lines for people:
@@ -19,7 +20,7 @@ import (
 type text struct {
 	write  func(slog.Level, []byte) error
 	level  slog.Leveler
-	timed  bool   // lines start with time and level
+	syslog bool   // a record is one line, without time and level
 	groups string // prefix of the names that follow
 	given  string // attributes of With
 }
@@ -35,7 +36,7 @@ func (t *text) Handle(_ context.Context, r slog.Record) error {
 	buf := lineBuffers.Get().(*[]byte)
 	defer lineBuffers.Put(buf)
 	b := (*buf)[:0]
-	if t.timed {
+	if !t.syslog {
 		b = r.Time.AppendFormat(b, "2006-01-02 15:04:05.000 ")
 		name := levelName(r.Level)
 		b = append(b, name...)
@@ -47,6 +48,9 @@ func (t *text) Handle(_ context.Context, r slog.Record) error {
 		b = appendAttr(b, t.groups, a)
 		return true
 	})
+	if t.syslog { // a daemon may take each line for a record
+		b = bytes.ReplaceAll(b, []byte("\n\t"), []byte(`\n`))
+	}
 	b = append(b, '\n')
 	*buf = b
 	return t.write(r.Level, b)
@@ -94,7 +98,7 @@ func appendAttr(b []byte, groups string, a slog.Attr) []byte {
 	switch {
 	case strings.ContainsRune(s, '\n'):
 		return appendLines(append(b, '\n'), strings.TrimRight(s, "\n"))
-	case s == "" || strings.ContainsFunc(s, func(r rune) bool { return r == ' ' || r == '"' || r == '=' || !printable(r) }):
+	case s == "" || strings.ContainsAny(s, ` "=`) || !printable.Is(s):
 		return strconv.AppendQuote(b, s)
 	}
 	return append(b, s...)
@@ -105,21 +109,15 @@ func appendLines(b []byte, s string) []byte {
 	if len(b) > 0 && b[len(b)-1] == '\n' {
 		b = append(b, '\t')
 	}
-	for i, r := range s {
-		switch {
-		case r == '\n':
-			b = append(b, "\n\t"...)
-		case r == '\t' || printable(r):
-			b = utf8.AppendRune(b, r)
-		case r == utf8.RuneError:
-			b = append(b, `\x`...)
-			b = strconv.AppendUint(b, uint64(s[i]), 16)
-		default:
-			q := strconv.QuoteRune(r)
-			b = append(b, q[1:len(q)-1]...)
+	for {
+		end := strings.IndexAny(s, "\n\t")
+		if end < 0 {
+			return append(b, printable.Escape(s)...)
 		}
+		b = append(b, printable.Escape(s[:end])...)
+		if s[end] == '\n' {
+			b = append(b, '\n')
+		}
+		b, s = append(b, '\t'), s[end+1:]
 	}
-	return b
 }
-
-func printable(r rune) bool { return r != utf8.RuneError && unicode.IsPrint(r) }
