@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,6 +48,71 @@ func TestSentinel(t *testing.T) {
 	c.elect(2)
 	if got := c.names(w.read()); got != `["message" "+switch-master" "any 127.0.0.1 PORT0 127.0.0.1 PORT2"]` {
 		t.Error(got)
+	}
+}
+
+func TestSentinelNamesOfOtherClients(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	dial := func() *wire { return newWire(t, dialNet(t, c.sentinelAddr(1))) }
+	other, events := dial(), dial()
+	flood := func(w func() *wire) {
+		for i := range 120 {
+			w().do(fmt.Sprint("SENTINEL get-master-addr-by-name other", i))
+		}
+	}
+	flood(func() *wire { return other })
+	dial().do("SENTINEL get-master-addr-by-name app")
+	events.do("SUBSCRIBE +switch-master")
+	events.do("SUBSCRIBE +slave") // which follows the last +switch-master
+	flood(dial)
+	other.sendArgs([]byte("SENTINEL"), []byte("get-master-addr-by-name"), []byte("app 127.0.0.1 1 127.0.0.1 2"))
+	other.read()
+	for _, line := range []string{"SENTINEL masters", "ROLE", "INFO"} {
+		if got := dial().do(line); !strings.Contains(got, "mymaster") || strings.Contains(got, "other1") || strings.Contains(got, "app") {
+			t.Errorf("%s = %s, want only the configured name", line, got)
+		}
+	}
+	c.elect(2)
+	heard := map[string]int{}
+	for got := events.read(); strings.Contains(got, "+switch-master"); got = events.read() {
+		name, rest, _ := strings.Cut(strings.TrimPrefix(c.names(got), `["message" "+switch-master" "`), " ")
+		if heard[name]++; rest != `127.0.0.1 PORT0 127.0.0.1 PORT2"]` {
+			t.Errorf("got %s, want one name and the two leaders", got)
+		}
+	}
+	if heard["app"] != 1 || heard["mymaster"] != 1 || len(heard) > 34 {
+		t.Errorf("the subscriber heard %v, want app and mymaster once, and few others", heard)
+	}
+}
+
+func TestSentinelNamesOfOtherAddresses(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	nc, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", c.sentinelAddr(1))
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		t.Skip("not applicable: this system has only one loopback address")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	newWire(t, nc).do("SENTINEL get-master-addr-by-name other")
+	events := newWire(t, dialNet(t, c.sentinelAddr(1)))
+	events.do("SUBSCRIBE +switch-master")
+	c.elect(2)
+	if got, want := c.names(events.read()), `["message" "+switch-master" "mymaster 127.0.0.1 PORT0 127.0.0.1 PORT2"]`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestSentinelBoundsSubscriptions(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	for _, command := range []string{"SUBSCRIBE", "PSUBSCRIBE", "CLIENT TRACKING ON BCAST PREFIX"} {
+		w, accepted := newWire(t, dialNet(t, c.sentinelAddr(1))), 0
+		for accepted < 200 && w.do(fmt.Sprintf("%s +failover-state-%03d", command, accepted)) != "-"+errSentinelNames.Error() {
+			accepted++
+		}
+		if accepted < 64 || accepted > 100 {
+			t.Errorf("%s accepted %d names, want 64 to 100", command, accepted)
+		}
 	}
 }
 

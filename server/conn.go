@@ -162,6 +162,7 @@ func (s *Server) forget(c *conn) {
 	if c.kind == sentinelClient {
 		s.sentinel.hub.RemoveAll(c)
 		s.sentinel.tracked.stop(c)
+		s.sentinel.Forget(c)
 	} else {
 		s.hub.RemoveAll(c)
 		s.tracked.stop(c)

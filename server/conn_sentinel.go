@@ -6,6 +6,7 @@ package server
 // clients of the other ports.
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,9 @@ import (
 
 // sentinelOffset is the distance between a node's port for clients and its Sentinel port.
 const sentinelOffset = 20000
+
+// maxSentinelNames bounds the bytes of a client's channels, patterns and prefixes. It is enough for all channels of Redis Sentinel.
+const maxSentinelNames = 16 << 10
 
 // sentinelPort is the state of the port.
 type sentinelPort struct {
@@ -48,15 +52,21 @@ func (s *Server) listenSentinel() error {
 	default:
 		return err
 	}
-	t := &sentinelPort{hub: pubsub.Hub[*conn]{Send: s.pushes.send}, pushes: &s.pushes,
+	t := &sentinelPort{pushes: &s.pushes,
 		tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
 		Sentinel: sentinel.Sentinel{Config: s.config, Clock: &s.clock, Group: (*sentinelGroup)(&s.member), Port: port,
-			Version: reportedVersion(s.config), Failover: s.sentinelFailover}}
+			Version: reportedVersion(s.config), Failover: s.sentinelFailover, Address: remoteAddr}}
 	t.table = command.NewTable(t.connectionCommands(s.connections.client(), s.connections.connection(), s.acl.Spec()), t.Commands(),
 		onlySpecs(t.hub.Commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
 	s.sentinel = t
 	t.announce()
 	return nil
+}
+
+// remoteAddr implements sentinel.Sentinel.Address.
+func remoteAddr(c command.Client) netip.Addr {
+	addr, _ := netip.AddrFromSlice(c.(*conn).remote)
+	return addr.Unmap()
 }
 
 // sentinelGroup implements sentinel.Group.
@@ -87,7 +97,11 @@ func (t *sentinelPort) announce() {
 	if events := t.Observe(); len(events) > 0 {
 		t.pushes.immediately(func() {
 			for _, e := range events {
-				t.hub.Deliver(&pubsub.Message{Channel: []byte(e.Channel), Payload: []byte(e.Payload)})
+				t.hub.Match(&pubsub.Message{Channel: []byte(e.Channel)}, func(c *conn, kind, pattern string, m *pubsub.Message) {
+					for _, payload := range e.Payloads(t.EventNames(c)) {
+						t.pushes.send(c, kind, pattern, &pubsub.Message{Channel: m.Channel, Payload: []byte(payload)})
+					}
+				})
 			}
 		})
 	}
@@ -124,6 +138,7 @@ func (s *Server) sentinelFailover(x *command.Ctx, translate func([]byte) []byte)
 const (
 	errSentinelPause command.Error = "ERR CLIENT PAUSE is not supported on the Sentinel port"
 	errNoFailover    command.Error = "ERR rename-command has disabled CLUSTER, and with it SENTINEL FAILOVER"
+	errSentinelNames command.Error = "ERR too many channels, patterns or prefixes for the Sentinel port"
 	errNoMasterYet   command.Error = "IDONTKNOW this node has not heard of a leader yet: ask another Sentinel"
 )
 
@@ -162,6 +177,9 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, args, c.out.Writer(), command.FromClient
 		err = t.permit(x, c)
 	}
+	if err == nil {
+		err = t.admitNames(x, c)
+	}
 	if err != nil {
 		c.out.Writer().Error(err.Error())
 		return
@@ -172,6 +190,26 @@ func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
 	command.Call(x) // it touches no key
 	c.forgetCaching(spec)
 	c.Anonymous = false
+}
+
+// admitNames precedes a command. It bounds what the server remembers for the client, and notes the start of a subscription.
+func (t *sentinelPort) admitNames(x *command.Ctx, c *conn) error {
+	name := x.Spec.FullName()
+	subscribes := name == "subscribe" || name == "psubscribe"
+	if !subscribes && (name != "client|tracking" || !x.Is(2, "on")) {
+		return nil
+	}
+	size := c.usage.names
+	for _, arg := range x.Args[1:] {
+		size += nameSize(len(arg))
+	}
+	if size > maxSentinelNames {
+		return errSentinelNames
+	}
+	if subscribes && c.Subs.Count() == 0 {
+		t.Subscribe(c)
+	}
+	return nil
 }
 
 // permit applies the user's permissions to CLIENT, COMMAND, ACL and SENTINEL FAILOVER. A client that has not logged in may run those that

@@ -170,12 +170,13 @@ func (h *Hub[C]) RemoveShardChannels(gone func(channel string) bool, told func(C
 }
 
 // Deliver sends m to its subscribers, and returns how many there are.
-func (h *Hub[C]) Deliver(m *Message) int { return h.match(m, h.Send) }
+func (h *Hub[C]) Deliver(m *Message) int { return h.Match(m, h.Send) }
 
 // Count returns how many subscribers m has.
-func (h *Hub[C]) Count(m *Message) int { return h.match(m, func(C, string, string, *Message) {}) }
+func (h *Hub[C]) Count(m *Message) int { return h.Match(m, func(C, string, string, *Message) {}) }
 
-func (h *Hub[C]) match(m *Message, send func(c C, kind, pattern string, m *Message)) int {
+// Match calls send for each subscription that m matches, and returns how many there are.
+func (h *Hub[C]) Match(m *Message, send func(c C, kind, pattern string, m *Message)) int {
 	if h.Empty() || h.isLive(m.Channel) {
 		return 0
 	}

@@ -71,7 +71,7 @@ func (t *Sentinel) failover(x *command.Ctx) error {
 	if len(x.Args) > 4 || len(x.Args) == 4 && !x.Is(3, "coordinated") {
 		return command.ErrSyntax
 	}
-	if !slices.Contains(t.withConfigured(t.names...), string(x.Args[2])) { // it may be meant for another group
+	if name := string(x.Args[2]); !slices.Contains(t.withConfigured(), name) && !t.learned.has(name) { // it may be meant for another group
 		return errNoSuchMaster
 	}
 	return t.Failover(x, func(reply []byte) []byte {

@@ -14,8 +14,24 @@ import (
 // as dead, and a driver that is told of the new leader must not take the former one for a usable replica.
 const deposedSilence = 300 * time.Millisecond
 
-// An Event is a message for a channel.
-type Event struct{ Channel, Payload string }
+// An Event is a message for a channel. Most have the master's name, which depends on the subscriber.
+type Event struct {
+	Channel       string
+	before, after string // the name
+	named         bool
+}
+
+// Payloads returns the messages for a subscriber that knows the master under these names.
+func (e Event) Payloads(names []string) []string {
+	if !e.named {
+		return []string{e.before}
+	}
+	payloads := make([]string, len(names))
+	for i, name := range names {
+		payloads[i] = e.before + name + e.after
+	}
+	return payloads
+}
 
 // announced is what the events have said so far.
 type announced struct {
@@ -90,9 +106,7 @@ func (t *Sentinel) observeQuorum() {
 		if n := t.Group.View().Node(a.master.ID); n != nil && n.Alive && !n.Learner { // see deposedSilence
 			alive--
 		}
-		t.emit("+odown", func(name string) string {
-			return fmt.Sprintf("master %s #quorum %d/%d", a.address(name), alive, quorum)
-		})
+		t.emit("+odown", "master ", fmt.Sprintf(" #quorum %d/%d", alive, quorum))
 	case !down && a.oDown != 0:
 		a.oDown = 0
 		t.emitServer("-odown", &a.master)
@@ -101,8 +115,8 @@ func (t *Sentinel) observeQuorum() {
 
 func (t *Sentinel) switchMaster(leader *cluster.Node) {
 	view, a := t.Group.View(), &t.announced
-	t.events = append(t.events, Event{"+new-epoch", fmt.Sprint(view.Term)})
-	t.emit("+switch-master", func(name string) string { return fmt.Sprintf("%s %s %d", a.address(name), leader.Host, leader.Port) })
+	t.events = append(t.events, Event{Channel: "+new-epoch", before: fmt.Sprint(view.Term)})
+	t.emit("+switch-master", "", fmt.Sprintf(" %s %d", leader.Host, leader.Port))
 	former := a.master.ID
 	a.master, a.oDown = *leader, 0
 	for i := range view.Nodes {
@@ -115,32 +129,23 @@ func (t *Sentinel) switchMaster(leader *cluster.Node) {
 	}
 }
 
-// address returns how events name the master.
-func (a *announced) address(name string) string {
-	return fmt.Sprintf("%s %s %d", name, a.master.Host, a.master.Port)
-}
-
-// emit adds an event for each name of the master.
-func (t *Sentinel) emit(channel string, payload func(name string) string) {
-	for _, name := range t.withConfigured(t.names...) {
-		t.events = append(t.events, Event{channel, payload(name)})
-	}
+// emit adds an event that has the master's name, host and port between two texts.
+func (t *Sentinel) emit(channel, before, after string) {
+	master := &t.announced.master
+	t.events = append(t.events, Event{channel, before, fmt.Sprintf(" %s %d%s", master.Host, master.Port, after), true})
 }
 
 func (t *Sentinel) emitServer(channel string, n *cluster.Node) {
-	t.emit(channel, func(name string) string {
-		if n.ID == t.announced.master.ID {
-			return "master " + t.announced.address(name)
-		}
-		return fmt.Sprintf("slave %[1]s:%[2]d %[1]s %[2]d @ %[3]s", n.Host, n.Port, t.announced.address(name))
-	})
+	if n.ID == t.announced.master.ID {
+		t.emit(channel, "master ", "")
+	} else {
+		t.emit(channel, fmt.Sprintf("slave %[1]s:%[2]d %[1]s %[2]d @ ", n.Host, n.Port), "")
+	}
 }
 
 func (t *Sentinel) emitSentinel(channel string, n *cluster.Node) {
 	if n.ID != t.Group.View().Self {
-		t.emit(channel, func(name string) string {
-			return fmt.Sprintf("sentinel %s %s %d @ %s", n.Name(), n.Host, t.portOf(n), t.announced.address(name))
-		})
+		t.emit(channel, fmt.Sprintf("sentinel %s %s %d @ ", n.Name(), n.Host, t.portOf(n)), "")
 	}
 }
 

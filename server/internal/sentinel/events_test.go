@@ -29,7 +29,6 @@ func TestEvents(t *testing.T) {
 		g.view.Nodes = append(g.view.Nodes, cluster.Node{ID: id + 1, Host: string('a' + rune(id)), Port: 1, Alive: true})
 	}
 	s := Sentinel{Config: &config.Table{}, Clock: &clock.Clock{}, Group: g, Port: 20}
-	s.learn("m")
 	silent := func(id uint64, d time.Duration) { g.view.Node(id).Lag, g.view.Node(id).Alive = d, d < downAfter }
 	lead := func(id uint64) { g.view.Leader, g.view.Term = id, g.view.Term+1 }
 	for _, step := range []struct {
@@ -60,9 +59,10 @@ func TestEvents(t *testing.T) {
 		step.change()
 		var got []string
 		for _, e := range s.Observe() {
-			words := strings.Fields(e.Payload)
-			if e.Channel == "+odown" && !strings.HasSuffix(e.Payload, "#quorum 2/2") {
-				t.Errorf("%s: +odown %s, but two nodes are left", step.name, e.Payload)
+			payload := e.Payloads([]string{"m"})[0]
+			words := strings.Fields(payload)
+			if e.Channel == "+odown" && !strings.HasSuffix(payload, "#quorum 2/2") {
+				t.Errorf("%s: +odown %s, but two nodes are left", step.name, payload)
 			}
 			if words[0] == "sentinel" {
 				words[1] = strings.Trim(words[1], "0")

@@ -6,6 +6,7 @@ package sentinel
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,9 +18,6 @@ import (
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"
 )
-
-// maxMasterNames is how many names of the master are remembered.
-const maxMasterNames = 100
 
 // downAfter is the silence after which a node counts as dead.
 const downAfter = time.Second
@@ -48,10 +46,10 @@ type Sentinel struct {
 	Version string // of Redis, as the server reports it
 	// Failover transfers leadership, and then replies what translate makes of the reply to CLUSTER FAILOVER.
 	Failover func(x *command.Ctx, translate func(reply []byte) []byte) error
+	// Address returns the IP address of a client.
+	Address func(command.Client) netip.Addr
 
-	// names are those that clients use for the master. Any name is accepted, and remembered because events must carry it.
-	names []string
-
+	learned   learned
 	announced announced
 	events    []Event // of the running Observe
 }
@@ -112,7 +110,7 @@ func (t *Sentinel) info(x *command.Ctx) error {
 	info.Fields(&b, "redis_version", t.Version, "redis_mode", "sentinel", "run_id", t.id(),
 		"tcp_port", t.Port)
 	b.WriteString("\r\n# Sentinel\r\n")
-	master := info.Parts{"name", t.name(), "status", status, "address", fmt.Sprintf("%s:%d", n.Host, n.Port),
+	master := info.Parts{"name", t.names(x)[0], "status", status, "address", fmt.Sprintf("%s:%d", n.Host, n.Port),
 		"slaves", len(t.Group.View().Nodes) - 1, "sentinels", len(t.Group.View().Nodes)}
 	info.Fields(&b, "sentinel_masters", 1, "sentinel_tilt", 0, "sentinel_running_scripts", 0,
 		"sentinel_scripts_queue_length", 0, "sentinel_simulate_failure_flags", 0, "master0", master)
@@ -124,7 +122,7 @@ func (t *Sentinel) role(x *command.Ctx) error {
 	x.Reply.Array(2)
 	x.Reply.BulkString("sentinel")
 	x.Reply.Array(1)
-	x.Reply.BulkString(t.name())
+	x.Reply.BulkString(t.names(x)[0])
 	return nil
 }
 
@@ -139,7 +137,7 @@ func (t *Sentinel) ckquorum(x *command.Ctx) error {
 }
 
 func (t *Sentinel) masterAddr(x *command.Ctx) error {
-	t.learn(string(x.Args[2]))
+	t.learn(x)
 	n := t.Group.Master()
 	if n.Host == "" { // this node does not know the others yet
 		x.Reply.NilArray()
@@ -152,13 +150,13 @@ func (t *Sentinel) masterAddr(x *command.Ctx) error {
 }
 
 func (t *Sentinel) master(x *command.Ctx) error {
-	t.learn(string(x.Args[2]))
+	t.learn(x)
 	t.replyMaster(x.Reply, string(x.Args[2]))
 	return nil
 }
 
 func (t *Sentinel) masters(x *command.Ctx) error {
-	names := t.withConfigured(t.name())
+	names := t.names(x)
 	x.Reply.Array(len(names))
 	for _, name := range names {
 		t.replyMaster(x.Reply, name)
@@ -167,43 +165,48 @@ func (t *Sentinel) masters(x *command.Ctx) error {
 }
 
 func (t *Sentinel) replicas(x *command.Ctx) error {
-	t.learn(string(x.Args[2]))
+	t.learn(x)
 	t.replyNodes(x.Reply, t.Group.Master().ID, t.replyReplica)
 	return nil
 }
 
 func (t *Sentinel) sentinels(x *command.Ctx) error {
-	t.learn(string(x.Args[2]))
+	t.learn(x)
 	t.replyNodes(x.Reply, t.Group.View().Self, t.replySentinel)
 	return nil
 }
 
-// learn remembers a name that clients have for the master. The newest is the last one.
-func (t *Sentinel) learn(name string) {
-	if i := slices.Index(t.names, name); i >= 0 {
-		t.names = slices.Delete(t.names, i, i+1)
-	} else if len(t.names) == maxMasterNames {
-		t.names = slices.Delete(t.names, 0, 1)
-	}
-	t.names = append(t.names, name)
+// learn remembers the name that a SENTINEL subcommand has for the master.
+func (t *Sentinel) learn(x *command.Ctx) {
+	t.learned.ask(x.Client.ID(), t.Address(x.Client), string(x.Args[2]))
 }
 
-// name returns the newest name, else the first configured one, else the one that Redis's documentation uses.
-func (t *Sentinel) name() string {
-	if len(t.names) == 0 {
-		return append(t.withConfigured(), "mymaster")[0]
-	}
-	return t.names[len(t.names)-1]
+// Subscribe must be called before a client without subscriptions subscribes.
+func (t *Sentinel) Subscribe(c command.Client) { t.learned.pin(c.ID(), t.Address(c)) }
+
+// Forget must be called when a client's connection closes.
+func (t *Sentinel) Forget(c command.Client) { t.learned.forget(c.ID()) }
+
+// EventNames returns the names of the master under which a subscriber gets each event.
+func (t *Sentinel) EventNames(c command.Client) []string {
+	return t.withConfigured(t.learned.heard(c.ID())...)
 }
 
-// withConfigured returns names and the configured ones, each once. A client that searches SENTINEL MASTERS never
-// sends its name, so that name cannot be learned.
-func (t *Sentinel) withConfigured(names ...string) []string {
-	names = slices.Clone(names)
-	for name := range strings.FieldsSeq(t.Config.SentinelMasterNames) {
-		if !slices.Contains(names, name) {
+// names returns the names that replies show: the client's own one first, and none of another client.
+func (t *Sentinel) names(x *command.Ctx) []string {
+	return t.withConfigured(t.learned.own(x.Client.ID()))
+}
+
+// withConfigured returns the names that are not empty and the configured ones, each once. If there is none, it returns the one that
+// Redis's documentation uses. A client that searches SENTINEL MASTERS never sends its name, so that name cannot be learned.
+func (t *Sentinel) withConfigured(learned ...string) (names []string) {
+	for _, name := range slices.Concat(learned, strings.Fields(t.Config.SentinelMasterNames)) {
+		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
+	}
+	if names == nil {
+		return []string{"mymaster"}
 	}
 	return names
 }
