@@ -45,6 +45,7 @@ type host struct {
 type hostName struct {
 	name string
 	only uint64 // the one client that has asked for it; 0 if several have
+	last uint64 // the client that has asked for it most recently
 }
 
 // client returns the state of a connection, which stays until forget.
@@ -74,13 +75,15 @@ func (l *learned) ask(id uint64, addr netip.Addr, name string) {
 		return
 	}
 	c := l.client(id, addr)
-	h, entry := c.host, hostName{name, id}
+	h, entry := c.host, hostName{name, id, id}
 	if slices.ContainsFunc(h.names, func(n hostName) bool { return n.name == name && n.only != id }) {
 		entry.only = 0
 	}
 	h.names = slices.DeleteFunc(h.names, func(n hostName) bool { return n.name == name || n.only == id })
 	if len(h.names) == maxHostNames {
-		h.names = slices.Delete(h.names, 0, 1)
+		// A driver that keeps its connection open keeps its name, however many short connections follow.
+		i := max(0, slices.IndexFunc(h.names, func(n hostName) bool { return l.clients[n.last] == nil }))
+		h.names = slices.Delete(h.names, i, i+1)
 	}
 	c.name, h.names = name, append(h.names, entry)
 }

@@ -93,3 +93,14 @@ func TestNameIsOneWord(t *testing.T) {
 		t.Errorf("the subscriber hears %q, want %q", got, want)
 	}
 }
+
+func TestOpenConnectionKeepsItsName(t *testing.T) {
+	var c connections
+	subscriber := c.subscribe(1)
+	c.last++
+	c.ask(c.last, address(1), "app")
+	c.flood(1)
+	if got := c.distinct(subscriber); !slices.Contains(got, "app") {
+		t.Errorf("the subscriber hears %v, want app among them", got)
+	}
+}
