@@ -25,6 +25,7 @@ func checkSameUser(nc net.Conn) error {
 	if err != nil {
 		return errOtherUser
 	}
+	//lint:ignore SA1019 The alternative is netlink's sock_diag, which some kernels and sandboxes lack.
 	for _, table := range []func() (procfs.NetTCP, error){proc.NetTCP, proc.NetTCP6} {
 		sockets, _ := table() // a kernel without IPv6 has no second table
 		for _, s := range sockets {
