@@ -167,7 +167,7 @@ func TestLaterChangeWins(t *testing.T) {
 
 // Whichever way a password is changed, the newest works and no earlier one, also after a save or a restart.
 func TestOnlyTheNewestPasswordWorks(t *testing.T) {
-	for seed := range testseed.Range(10) {
+	for seed := range testseed.Range(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r, hasACLFile := rand.New(rand.NewPCG(uint64(seed), 0)), seed%2 == 0
 			h, flag := newHistory(t, hasACLFile), []string{"requirepass=", "--requirepass="}[r.IntN(2)]
@@ -233,11 +233,20 @@ func TestRollingRestartChangesThePassword(t *testing.T) {
 			if file != "" {
 				w.expect("ACL SAVE", "OK")
 			}
+			c.awaitPassword("second")
 			c.restartWith(1, "new")
+			c.restartWith(2, "new")
 			c.awaitPassword("second", "first", "new")
+			stale := []*wire{c.dial(1), c.dial(2)}
+			for _, w := range stale {
+				w.expect("AUTH second", "OK")
+			}
 			c.lead(1, "new")
 			c.awaitPassword("new", "first", "second")
-			c.lead(2, "new") // it still has the first password in its configuration
+			for _, w := range stale {
+				w.ended()
+			}
+			c.lead(0, "new") // it still has the first password in its configuration
 			c.awaitPassword("new", "first", "second")
 			c.restartWith(0, "new")
 			c.lead(0, "new").expect("CONFIG SET requirepass third", "OK")

@@ -40,6 +40,15 @@ type loginConn interface {
 	ConsoleLogin() (user, password string)
 }
 
+// CloseLogins closes the clients that have logged in as u. Links between servers stay open.
+func (ac *accounts) CloseLogins(u *acl.User) {
+	for _, c := range slices.Clone(ac.clients.all) {
+		if c.User == u && !c.Anonymous && (c.kind == directClient || c.kind == relayedClient) {
+			ac.clients.kill(c, ac.running.client)
+		}
+	}
+}
+
 // RevokeLogins closes the HTTP requests and console connections whose password u no longer accepts.
 func (ac *accounts) RevokeLogins(u *acl.User) {
 	ac.revokeTokens(u)

@@ -13,8 +13,8 @@ import (
 
 var errOtherUser = refused{"without a cluster-secret, all nodes must run on one machine as one user"}
 
-// checkSameUser returns errOtherUser unless this user has the other end of nc. Only Linux tells who has a socket: elsewhere it is enough that
-// the other end is on this machine.
+// checkSameUser returns errOtherUser unless this user has the other end of nc. Only Linux tells who has a socket: elsewhere it is enough
+// that the other end is on this machine.
 func checkSameUser(nc net.Conn) error {
 	near, isTCP := nc.LocalAddr().(*net.TCPAddr)
 	far, _ := nc.RemoteAddr().(*net.TCPAddr)

@@ -46,11 +46,13 @@ type precedence struct {
 	stored   map[string]bool // the users that the store decides about, with a row or without
 	outdated []string        // users with a row that is no longer valid
 	covered  bool            // password protects a default user who has none in the store
+	awaited  bool            // password may be new, and the cluster has not switched to it yet
 
 	// Behind says that the cluster has moved on from this node's requirepass since the node started.
 	Behind bool
 }
 
+// digest has the form of a user's password hashes.
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 // InFile reports whether a "user" line or the aclfile defines a user.
@@ -128,6 +130,29 @@ func (ac *Registry) Loaded() {
 		}
 	}
 	ac.Protect()
+	ac.awaitSwitch()
+}
+
+// awaitSwitch notes whether this node has started with a requirepass that the cluster may yet switch to.
+func (ac *Registry) awaitSwitch() {
+	ac.awaited = ac.Host.SharesUsers() && ac.password != "" && !ac.hasOnlyConfiguredPassword() &&
+		ac.basis.Get(passwordEntry) != digest(ac.password)
+}
+
+func (ac *Registry) hasOnlyConfiguredPassword() bool {
+	return slices.Equal(ac.DefaultUser.Passwords(), []string{digest(ac.password)})
+}
+
+// noteSwitch follows a change of the default user. The restart with a new requirepass has closed every connection, but clients could log in
+// again with the old password until the cluster switched. So it closes them once more.
+func (ac *Registry) noteSwitch() {
+	if ac.awaited && ac.hasOnlyConfiguredPassword() {
+		ac.awaited = false
+		ac.Host.CloseLogins(ac.DefaultUser)
+	}
+	if ac.Host.Syncing() {
+		ac.awaitSwitch()
+	}
 }
 
 // Protect applies the configured requirepass if the stored default user has no password, or has rules that are refused.
@@ -190,6 +215,7 @@ func (ac *Registry) reconcilePassword() {
 		ac.Log.Info("The configured requirepass replaces the default user's stored password")
 		ac.usePassword()
 		ac.TouchUser(u.Name)
+		ac.noteSwitch()
 		if p.Stored {
 			p.Stored = shared && ac.Config.ACLFile != "" // the user has no row then, so the parameter takes it to the other nodes
 			ac.KS.TouchRow(append([]byte{namedrow.Parameter}, p.Name...), nil)

@@ -19,6 +19,8 @@ import (
 type Host interface {
 	// DropUser closes all connections of a user.
 	DropUser(*acl.User)
+	// CloseLogins closes those of the clients that have logged in as the user.
+	CloseLogins(*acl.User)
 	// RevokeLogins closes those whose token or console password is no longer valid.
 	RevokeLogins(*acl.User)
 	// RevokeChannels also closes those with a subscription that is no longer permitted.

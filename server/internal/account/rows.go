@@ -66,6 +66,7 @@ func (ac *Registry) SetRow(name, value []byte) {
 // Update applies a replicated change to a user. A node that is still catching up after a start may have accepted
 // credentials that the cluster revoked long ago, so it closes the user's connections when it learns of that.
 func (ac *Registry) Update(name string, change func()) {
+	defer ac.noteSwitch()
 	user := ac.Users[name]
 	if user == nil || !ac.Host.Syncing() {
 		change()
