@@ -159,12 +159,11 @@ func (s *Server) repair() error {
 	if !ok {
 		return errors.ErrUnsupported
 	}
-	began, behind := time.Now(), s.acl.Behind
+	began := time.Now()
 	s.setLeads(false)
 	if err := s.apply(store.Repair); err != nil {
 		return err
 	}
-	s.acl.Behind = behind // the cluster has not replaced a requirepass that it never committed
 	s.acknowledge()
 	s.opts.Log.Info("discarded uncommitted changes", "took", time.Since(began).Round(time.Millisecond))
 	return nil

@@ -152,6 +152,7 @@ func (cc *configCommands) set(x *command.Ctx) error {
 	}
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Name == "requirepass" }) {
 		cc.acl.TouchUser("default") // a password outlives a restart, however it was set
+		cc.acl.PasswordSet()
 	}
 	for _, c := range changes {
 		cc.indexes.UpdateOverride(c.Name, c.Value.String())

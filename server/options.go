@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"time"
 
 	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/feature/shard/mesh"
@@ -101,6 +102,10 @@ type Options struct {
 	// SharedValues are the parameters from which each shard of a machine derives its own. CONFIG SET refuses them, and
 	// CONFIG REWRITE writes these values.
 	SharedValues map[string]string
+
+	// PasswordEdited is when this Raft node first started with its present requirepass, after it had run with another. It is the Unix
+	// epoch if that has never happened, and zero for a server without replicas.
+	PasswordEdited time.Time
 
 	// AlternatePeers, if set, returns the nodes that are connected by cluster-secret-alternate, for INFO. It is called on the loop.
 	AlternatePeers func() []string

@@ -80,7 +80,8 @@ func (s *Server) wire() {
 	s.callIDs = newCallIDs(s)
 	s.acl = accounts{stats: &s.stats, clients: &s.clients, member: &s.member, running: &s.running, endUnit: s.endUnit}
 	s.acl.Registry = account.Registry{Host: &s.acl, Config: cfg, Clock: clk, Log: log, KS: ks, Env: &s.env, Flags: s.opts.Config,
-		OwnedBy: s.triggers.OwnedBy, Changed: func() { s.live.Changed(engine.OnEverything) }, UseFile: s.slowDisk.useFile}
+		OwnedBy: s.triggers.OwnedBy, Changed: func() { s.live.Changed(engine.OnEverything) }, UseFile: s.slowDisk.useFile,
+		PasswordEdited: s.opts.PasswordEdited}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl, carried: s.opts.Settings}
 	s.archive = archiving{to: s.opts.Archive, clock: clk, log: log, ks: ks, env: &s.env, member: &s.member, commits: &s.commits,
 		running: &s.running, mesh: s.opts.Shard, store: &s.store, diskError: &s.disk.err, unit: s.ownUnit, config: cfg}

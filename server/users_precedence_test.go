@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/server/internal/account"
@@ -193,9 +194,18 @@ func TestOnlyTheNewestPasswordWorks(t *testing.T) {
 	}
 }
 
+// newClusterWith starts three nodes that have always had this requirepass.
+func newClusterWith(t *testing.T, password string, hasACLFile bool) *fakeCluster {
+	return newFakeCluster(t, 3, func(o *Options) {
+		if o.Config["requirepass"], o.PasswordEdited = password, time.Unix(0, 0); hasACLFile {
+			o.Config["aclfile"] = emptyFile(t)
+		}
+	})
+}
+
 // restartWith restarts a follower with another requirepass.
 func (c *fakeCluster) restartWith(i int, password string) {
-	c.nodes[i].options.Config["requirepass"] = password
+	c.nodes[i].options.Config["requirepass"], c.nodes[i].options.PasswordEdited = password, time.Now()
 	c.restart(i)
 }
 
@@ -223,11 +233,7 @@ func (c *fakeCluster) lead(i int, password string) *wire {
 func TestRollingRestartChangesThePassword(t *testing.T) {
 	for _, file := range []string{"", "aclfile"} {
 		t.Run(file, func(t *testing.T) {
-			c := newFakeCluster(t, 3, func(o *Options) {
-				if o.Config["requirepass"] = "first"; file != "" {
-					o.Config["aclfile"] = emptyFile(t)
-				}
-			})
+			c := newClusterWith(t, "first", file != "")
 			w := c.lead(0, "first")
 			w.expect("CONFIG SET requirepass second", "OK")
 			if file != "" {
@@ -259,7 +265,7 @@ func TestRollingRestartChangesThePassword(t *testing.T) {
 
 // A store of 0.7.0 does not say whether the configuration or the stored password is newer.
 func TestClusterWithoutBasisKeepsItsPassword(t *testing.T) {
-	c := newFakeCluster(t, 3, func(o *Options) { o.Config["requirepass"] = "first" })
+	c := newClusterWith(t, "first", false)
 	c.lead(0, "first").expect("CONFIG SET requirepass second", "OK")
 	s := c.running(0)
 	s.Do(func() {
@@ -277,7 +283,7 @@ func TestClusterWithoutBasisKeepsItsPassword(t *testing.T) {
 }
 
 func TestRemovedLineRevivesNoReplicatedUser(t *testing.T) {
-	c := newFakeCluster(t, 3, func(o *Options) { o.Config["requirepass"] = "pw" })
+	c := newClusterWith(t, "pw", false)
 	c.lead(0, "pw").expect("ACL SETUSER bob on >p", "OK")
 	c.nodes[1].options.ConfigText = "user bob off"
 	c.restart(1)
@@ -290,4 +296,55 @@ func TestRemovedLineRevivesNoReplicatedUser(t *testing.T) {
 	c.dial(2).expect("AUTH bob p", wrongPass)
 	c.lead(2, "pw")
 	c.dial(0).until(wrongPass, "AUTH bob p")
+}
+
+// Whichever node leads, an edit that has been overtaken stays without effect, also after a restart.
+func TestOvertakenEditHasNoEffect(t *testing.T) {
+	c := newClusterWith(t, "A", false)
+	w := c.lead(0, "A")
+	w.expect("CONFIG SET requirepass B", "OK")
+	c.restartWith(1, "C")
+	w.expect("CONFIG SET requirepass D", "OK")
+	c.restart(1)
+	c.lead(1, "D")
+
+	c.restartWith(2, "E")
+	c.lead(1, "D").expect("ACL SETUSER default -flushall", "OK") // this changes no password
+	c.lead(2, "E")
+	for _, i := range []int{0, 1} {
+		c.restart(i)
+		c.lead(i, "E")
+		c.awaitPassword("E", "A", "B", "C", "D")
+	}
+
+	c.restartWith(2, "A")
+	c.lead(2, "A")
+	c.awaitPassword("A", "B", "C", "D", "E")
+}
+
+func TestRemovedLineRevivesNoReplicatedPassword(t *testing.T) {
+	for _, configured := range []string{"", "first"} {
+		t.Run(configured, func(t *testing.T) {
+			c := newClusterWith(t, configured, false)
+			w := c.dial(0)
+			w.do("AUTH first")
+			w.until("OK", "CONFIG SET requirepass second")
+			c.awaitPassword("second")
+			delete(c.nodes[1].options.Config, "requirepass")
+			c.nodes[1].options.ConfigText = "user default on >line ~* +@all"
+			c.restart(1)
+			c.lead(1, "line")
+			c.lead(0, "second")
+			c.nodes[1].options.Config["requirepass"], c.nodes[1].options.ConfigText = configured, ""
+			c.restart(1)
+			for _, password := range []string{"second", "line", "other"} {
+				c.dial(1).expect("AUTH "+password, wrongPass)
+			}
+			if configured == "" {
+				c.restartWith(1, "first")
+			}
+			c.lead(1, "first")
+			c.awaitPassword("first", "second", "line")
+		})
+	}
 }

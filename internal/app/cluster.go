@@ -194,6 +194,9 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 				"use evald cluster recover on the node's whole directory, or start with --rejoin", so.Dir)
 		}
 	}
+	if so.PasswordEdited, err = passwordEdited(so.Dir, start.RequirePass, po.Self.Data); err != nil { // a node must start on a full disk
+		so.Log.Warn("Cannot record requirepass. A new one counts as new at the next start too", "error", err)
+	}
 	po.Listen = net.JoinHostPort(at, strconv.Itoa(self.Peer()))
 	po.Dir, po.Rejoin = so.Dir, o.Rejoin
 	po.Logf = func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }

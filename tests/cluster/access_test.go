@@ -76,6 +76,25 @@ func TestRestartWithAnotherPassword(t *testing.T) {
 	}
 }
 
+// A replacement that comes with an outdated configuration does not change the password when it becomes the leader.
+func TestEmptyNodeWithAnOldPassword(t *testing.T) {
+	t.Parallel()
+	bin := proctest.Build(t)
+	c := proctest.StartCluster(t, bin, 3, "--set", "cluster-secret=s")
+	c.Want(t, 0, "OK", "CONFIG", "SET", "requirepass", "current")
+	stop(c.Nodes[2])
+	if err := os.RemoveAll(c.Dir(2)); err != nil {
+		t.Fatal(err)
+	}
+	c.Start(t, 2, "--set", "requirepass=old")
+	proctest.Eventually(t, func() error {
+		_, err := proctest.TryTool(bin, "", "", "cluster", "failover", "--addr", "redis://:current@"+c.Addrs[0], c.Addrs[2])
+		return err
+	})
+	c.Nodes[2].AwaitLog(t, "this node is now the leader")
+	awaitAs(t, c.Addrs[2], "current", "SET", "k", "v")
+}
+
 const textLacksPassword = "lacks its current password"
 
 func TestEmptyNodeNeedsTheCurrentPassword(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -189,6 +190,9 @@ func (ac *Registry) aclSetUser(x *command.Ctx) error {
 		return err
 	}
 	ac.TouchUser(name)
+	if old := ac.DefaultUser; name == old.Name && !slices.Equal(old.Passwords(), u.Passwords()) {
+		ac.PasswordSet()
+	}
 	ac.Users.Put(u)
 	if sum, ok := ac.fingerprint(name, words); ok {
 		ac.lastSet[name] = sum

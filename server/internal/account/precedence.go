@@ -11,7 +11,8 @@ package account
 //   - A start with requirepass never leaves the default user without a password.
 //
 // Each node of a cluster has its own files. So commands cannot change their users, and only the leader of shard 0 stores a new
-// requirepass. All nodes then change the password together, and a rolling restart never brings back the one that a command has replaced.
+// requirepass, with which all nodes switch together. A Raft node's requirepass can differ from the basis because it is old, as during a
+// rolling restart. So such a node remembers when its requirepass was edited, and the basis has the times of the last edit and command.
 
 import (
 	"crypto/sha256"
@@ -19,7 +20,9 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/internal/base/namedrow"
 )
@@ -30,7 +33,9 @@ const BasisRow = string(namedrow.Parameter) + "basis-of-users"
 
 const (
 	passwordEntry = "requirepass"
-	userEntry     = "user " // and the name
+	editedEntry   = "edited"  // unix us, of that requirepass
+	commandEntry  = "command" // unix us, at which a command last set a password
+	userEntry     = "user "   // and the name
 
 	// notInACLFile is the definition of a user whom the aclfile does not name.
 	notInACLFile = "absent"
@@ -46,10 +51,8 @@ type precedence struct {
 	stored   map[string]bool // the users that the store decides about, with a row or without
 	outdated []string        // users with a row that is no longer valid
 	covered  bool            // password protects a default user who has none in the store
+	lostLine bool            // defaultWasHidden was true at the start, so the line has been deleted
 	awaited  bool            // password may be new, and the cluster has not switched to it yet
-
-	// Behind says that the cluster has moved on from this node's requirepass since the node started.
-	Behind bool
 }
 
 // digest has the form of a user's password hashes.
@@ -96,11 +99,42 @@ func (ac *Registry) setBasis(entry, value string) {
 	ac.KS.TouchRow([]byte(BasisRow), nil)
 }
 
-// keepPasswordBasis records that the default user is newer than requirepass. Removing requirepass changes no password, so it is
-// not recorded: in a cluster, the other nodes' requirepass would then count as new.
+// editedAfter reports whether this node's requirepass is newer than a time in the basis.
+func (ac *Registry) editedAfter(entry string) bool {
+	if ac.PasswordEdited.IsZero() { // only this server writes the basis
+		return true
+	}
+	at, _ := strconv.ParseInt(ac.basis.Get(entry), 10, 64)
+	if at > time.Now().Add(time.Minute).UnixMicro() { // a wrong clock must not prevent every later edit
+		at = 0
+	}
+	return ac.PasswordEdited.UnixMicro() > at
+}
+
+// hasNewPassword reports whether the configured requirepass is the latest change of the default user's password.
+func (ac *Registry) hasNewPassword() bool {
+	if ac.PasswordEdited.IsZero() && !ac.basis.Has(passwordEntry) {
+		return !ac.Host.SharesUsers() && !ac.InFile("default") // a store of 0.7.0, whose shards preferred it to the configuration
+	}
+	return ac.basis.Get(passwordEntry) != digest(ac.password) && ac.editedAfter(editedEntry) && ac.editedAfter(commandEntry)
+}
+
+// keepPasswordBasis records that the store has taken account of requirepass. Removing requirepass changes no password, so it is not
+// recorded.
 func (ac *Registry) keepPasswordBasis() {
-	if ac.password != "" || !ac.basis.Has(passwordEntry) {
-		ac.setBasis(passwordEntry, digest(ac.password))
+	if ac.basis.Has(passwordEntry) && (ac.password == "" || !ac.editedAfter(editedEntry)) {
+		return
+	}
+	ac.setBasis(passwordEntry, digest(ac.password))
+	if !ac.PasswordEdited.IsZero() {
+		ac.setBasis(editedEntry, strconv.FormatInt(ac.PasswordEdited.UnixMicro(), 10))
+	}
+}
+
+// PasswordSet records that the running command sets the default user's passwords.
+func (ac *Registry) PasswordSet() {
+	if !ac.PasswordEdited.IsZero() {
+		ac.setBasis(commandEntry, strconv.FormatInt(time.Now().UnixMicro(), 10))
 	}
 }
 
@@ -111,11 +145,7 @@ func (ac *Registry) Basis() (value []byte, ok bool) {
 
 // SetBasis takes the value of BasisRow from the store or the leader, or nil if the row is gone. It precedes the rows of users.
 func (ac *Registry) SetBasis(value []byte) {
-	own, old := digest(ac.password), ac.basis.Get(passwordEntry)
 	ac.basis, _ = url.ParseQuery(string(value)) // a missing entry lets the configuration win
-	if old == own && ac.basis.Get(passwordEntry) != own {
-		ac.Behind = true
-	}
 }
 
 // Loaded completes the users once the store has been read. It changes no row.
@@ -129,14 +159,26 @@ func (ac *Registry) Loaded() {
 			ac.Host.DropUser(u) // its clients have logged in by the file's rules
 		}
 	}
+	// Neither a deleted line's password nor the one before it may work, and the node must not be open.
+	if ac.lostLine = ac.defaultWasHidden(); ac.lostLine {
+		_ = ac.parser().Apply(ac.DefaultUser, []string{"resetpass"})
+		if ac.password != "" {
+			ac.usePassword()
+		}
+	}
 	ac.Protect()
 	ac.awaitSwitch()
+}
+
+// defaultWasHidden reports whether a file has hidden the cluster's default user, and this node's does not.
+func (ac *Registry) defaultWasHidden() bool {
+	return ac.basis.Get(userEntry+"default") == superseded && !ac.InFile("default")
 }
 
 // awaitSwitch notes whether this node has started with a requirepass that the cluster may yet switch to.
 func (ac *Registry) awaitSwitch() {
 	ac.awaited = ac.Host.SharesUsers() && ac.password != "" && !ac.hasOnlyConfiguredPassword() &&
-		ac.basis.Get(passwordEntry) != digest(ac.password)
+		(ac.hasNewPassword() || !ac.basis.Has(passwordEntry) && ac.PasswordEdited.IsZero()) // or shard 0 has the basis
 }
 
 func (ac *Registry) hasOnlyConfiguredPassword() bool {
@@ -185,17 +227,18 @@ func (ac *Registry) Reconcile(ownsPassword bool) {
 		case !hidden(name):
 			ac.Log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
 			ac.KS.TouchRow(append([]byte{Rows}, name...), nil)
-		case name != "default": // nodes that do not have the line yet still need the row
+		case name != "default" || ownsPassword: // nodes that do not have the line yet still need the row
 			ac.setBasis(userEntry+name, superseded)
 		}
 	}
 	ac.outdated = slices.DeleteFunc(ac.outdated, func(name string) bool { return !hidden(name) })
 	for _, entry := range slices.Sorted(maps.Keys(ac.basis)) {
-		if name, isUser := strings.CutPrefix(entry, userEntry); isUser && !hidden(name) && !ac.isCurrent(name) {
+		name, isUser := strings.CutPrefix(entry, userEntry)
+		if keeps := hidden(name) || name == "default" && ac.defaultWasHidden(); isUser && !keeps && !ac.isCurrent(name) {
 			ac.setBasis(entry, "")
 		}
 	}
-	if ownsPassword && !ac.Behind {
+	if ownsPassword {
 		ac.reconcilePassword()
 	}
 }
@@ -206,12 +249,8 @@ func (ac *Registry) reconcilePassword() {
 	if shared && ac.InFile(u.Name) || !inStore && !ac.InFile(u.Name) {
 		return // the configuration alone decides
 	}
-	changed := ac.basis.Get(passwordEntry) != digest(ac.password)
-	if !ac.basis.Has(passwordEntry) { // 0.7.0 stored none. Its clusters preferred the store, and single servers the configuration
-		changed = !shared && !ac.InFile(u.Name)
-	}
 	agrees := !inStore && u.Accepts([]byte(ac.password)) // the user's line has the new password too
-	if ac.password != "" && (changed && !agrees || ac.covered && inStore) {
+	if ac.password != "" && (ac.hasNewPassword() && !agrees || ac.covered && inStore || ac.lostLine && ac.defaultWasHidden()) {
 		ac.Log.Info("The configured requirepass replaces the default user's stored password")
 		ac.usePassword()
 		ac.TouchUser(u.Name)
@@ -230,7 +269,7 @@ func (ac *Registry) WarnOfOverride() {
 	case ac.password == "" || !u.Enabled() || u.Accepts([]byte(ac.password)):
 	case ac.InFile(u.Name) && !ac.stored[u.Name]:
 		ac.Log.Warn("requirepass has no effect: the configuration defines the default user's password elsewhere")
-	case ac.basis.Has(passwordEntry) && ac.basis.Get(passwordEntry) != digest(ac.password):
+	case ac.hasNewPassword():
 		ac.Log.Info("requirepass has changed. It takes effect on all nodes once a node that has it is the leader")
 	default:
 		ac.Log.Warn("A password from CONFIG SET or ACL SETUSER overrides this node's configuration, until that changes", "name", "requirepass")

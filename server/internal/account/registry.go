@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -45,6 +46,8 @@ type Registry struct {
 	OwnedBy func(user string) (library string)
 	Changed func() // a user is changing, possibly without a row
 	UseFile func(work func())
+
+	PasswordEdited time.Time // see server.Options
 
 	Distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
 	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed

@@ -24,7 +24,7 @@ func (ac *Registry) Row(name []byte) ([]byte, bool) {
 // it some.
 func (ac *Registry) LoadRow(name, value []byte) error {
 	switch user := string(name[1:]); {
-	case ac.isCurrent(user):
+	case ac.isCurrent(user), user == "default" && ac.defaultWasHidden() && ac.mayStore(user): // see Loaded
 		ac.putStored(user, string(value))
 	case ac.InFile(user) || ac.basis.Has(userEntry+user):
 		ac.outdated = append(ac.outdated, user)
@@ -106,6 +106,9 @@ func (ac *Registry) TouchUser(name string) {
 	if name == "default" {
 		ac.covered = false
 		ac.keepPasswordBasis()
+		if ac.defaultWasHidden() {
+			ac.setBasis(userEntry+name, "")
+		}
 	}
 	if ac.mayStore(name) {
 		ac.stored[name] = true

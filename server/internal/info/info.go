@@ -59,10 +59,10 @@ func Name(name string) string {
 	}, name)
 }
 
-// User returns a user's name as a value of Parts. A name that Fields would change becomes "hex" and its bytes, so that it can be
+// User returns a user's name as a value of Parts. A name that Fields would change, or a client split, becomes "hex" and its bytes, so that it can be
 // decoded and two users never look alike.
 func User(name string) string {
-	if printable.Is(name) && !strings.ContainsAny(name, ", ") {
+	if printable.Is(name) && !strings.ContainsAny(name, ", =") {
 		return name
 	}
 	return "hex " + hex.EncodeToString([]byte(name))
