@@ -317,9 +317,11 @@ func TestOvertakenEditHasNoEffect(t *testing.T) {
 		c.awaitPassword("E", "A", "B", "C", "D")
 	}
 
+	c.restartWith(0, "F")
 	c.restartWith(2, "A")
 	c.lead(2, "A")
-	c.awaitPassword("A", "B", "C", "D", "E")
+	c.lead(0, "A")
+	c.awaitPassword("A", "B", "C", "D", "E", "F")
 }
 
 func TestRemovedLineRevivesNoReplicatedPassword(t *testing.T) {
