@@ -249,6 +249,7 @@ func (h *shardHost) DefaultUser() (rules string, inFile bool) {
 	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile("default")
 }
 
+func (h *shardHost) LoadACLFile() error              { return h.acl.LoadFile() }
 func (h *shardHost) ReconcileUsers(ownsCatalog bool) { h.acl.Reconcile(ownsCatalog) }
 
 func (h *shardHost) Updated(full bool) {

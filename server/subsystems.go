@@ -78,7 +78,8 @@ func (s *Server) wire() {
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)
-	s.acl = accounts{stats: &s.stats, clients: &s.clients, member: &s.member, running: &s.running, endUnit: s.endUnit}
+	s.acl = accounts{stats: &s.stats, clients: &s.clients, member: &s.member, running: &s.running, waits: &s.waits,
+		endUnit: s.endUnit}
 	s.acl.Registry = account.Registry{Host: &s.acl, Config: cfg, Clock: clk, Log: log, KS: ks, Env: &s.env, Flags: s.opts.Config,
 		OwnedBy: s.triggers.OwnedBy, Changed: func() { s.live.Changed(engine.OnEverything) }, UseFile: s.slowDisk.useFile,
 		PasswordEdited: s.opts.PasswordEdited}

@@ -15,12 +15,23 @@ type accounts struct {
 	clients *clients
 	member  *member
 	running *running
+	waits   *waits
 	endUnit func(c *conn, from output.Mark)
 }
 
 func (ac *accounts) SharesUsers() bool { return ac.member.sharesUsers() }
 func (ac *accounts) Syncing() bool     { return ac.member.inCluster() && ac.member.view.Syncing }
 func (ac *accounts) RowChanged()       { ac.member.changesSettings() }
+
+func (ac *accounts) LoadOnShards(x *command.Ctx) (bool, error) {
+	shard := ac.member.shards
+	if shard == nil || !shard.SharesMachine() {
+		return false, nil
+	}
+	return true, ac.waits.laterOK(x, func(done func(error)) {
+		go func() { done(shard.LoadUsers()) }()
+	})
+}
 
 // loaded puts the users into effect after the store has been read. Clients that connected meanwhile
 // must give the password, unless they have given one that is still valid.

@@ -95,6 +95,36 @@ func TestEmptyNodeWithAnOldPassword(t *testing.T) {
 	awaitAs(t, c.Addrs[2], "current", "SET", "k", "v")
 }
 
+func TestACLLoadReachesTheShardsOfAMachine(t *testing.T) {
+	t.Parallel()
+	for _, machines := range []int{1, 3} {
+		t.Run(fmt.Sprint(machines, " machines"), func(t *testing.T) {
+			file := t.TempDir() + "/users.acl"
+			write := func(text string) {
+				if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			write("user bob on >p ~* +@all\n")
+			s := proctest.StartShards(t, proctest.Build(t), 2, machines, "--set", "aclfile="+file)
+			admin := s.DialShard(t, 1, 0)
+			write("user bob nosuch\n")
+			if got := admin.Try("ACL LOAD"); !strings.Contains(got, "no change to the previously active ACL rules") {
+				t.Errorf("ACL LOAD of a bad file = %s", got)
+			}
+			write("")
+			admin.Want("OK", "ACL LOAD")
+			for machine := range machines {
+				for shard := range 2 {
+					if got := s.DialShard(t, shard, machine).Try("AUTH bob p"); (got == "OK") != (machine > 0) {
+						t.Errorf("shard %d of machine %d answers bob with %s", shard, machine, got)
+					}
+				}
+			}
+		})
+	}
+}
+
 const textLacksPassword = "lacks its current password"
 
 func TestEmptyNodeNeedsTheCurrentPassword(t *testing.T) {

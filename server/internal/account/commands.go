@@ -371,6 +371,18 @@ func (ac *Registry) aclLoad(x *command.Ctx) error {
 	if ac.Config.ACLFile == "" {
 		return errNoACLFile
 	}
+	if onShards, err := ac.Host.LoadOnShards(x); onShards {
+		return err
+	}
+	if err := ac.LoadFile(); err != nil {
+		return err
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+// LoadFile replaces the users by those of the aclfile, unless it has an error.
+func (ac *Registry) LoadFile() error {
 	var text []byte
 	var err error
 	path := ac.Config.ACLFile
@@ -380,7 +392,6 @@ func (ac *Registry) aclLoad(x *command.Ctx) error {
 		return command.Error("ERR " + err.Error())
 	}
 	ac.replaceUsers(users)
-	x.Reply.Status("OK")
 	return nil
 }
 

@@ -30,6 +30,8 @@ type Host interface {
 	SharesUsers() bool
 	// Syncing reports whether this node is still catching up with its leader.
 	Syncing() bool
+	// LoadOnShards takes over an ACL LOAD, and returns true, if this machine has other shards.
+	LoadOnShards(x *command.Ctx) (bool, error)
 	// RowChanged says that the running command changes a stored user.
 	RowChanged()
 }

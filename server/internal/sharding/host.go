@@ -140,6 +140,8 @@ type Client interface {
 type Shared interface {
 	// DefaultUser returns that user's rules, and whether a file defines them.
 	DefaultUser() (rules string, inFile bool)
+	// LoadACLFile replaces the users of this process by those of the aclfile.
+	LoadACLFile() error
 	// ReconcileUsers stores what this node's configuration has changed about users, within a unit of a new leader.
 	ReconcileUsers(ownsCatalog bool)
 	// SharesParameter reports whether all shards have the same value of p.

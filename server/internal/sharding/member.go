@@ -137,6 +137,8 @@ func (sh *Shard) Decide(q mesh.Request) error {
 	done := func(err error) { result <- err }
 	decide := func() {
 		switch {
+		case q.LoadUsers:
+			done(h.Shared.LoadACLFile())
 		case !h.Group.Leads() || h.Group.Transferring():
 			done(mesh.ErrRetry)
 		case q.Lead == 0:

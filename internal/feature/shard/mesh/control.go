@@ -1,6 +1,6 @@
 package mesh
 
-// Requests between processes: enrollment, removal, and the time of shard 0 (time.go).
+// Requests between processes: enrollment, removal, ACL LOAD, and the time of shard 0 (time.go).
 
 import (
 	"context"
@@ -20,10 +20,11 @@ const controlService = "control"
 
 // A Request has at most one field set. An empty one asks for the table.
 type Request struct {
-	Enroll *topo.Enrollment `json:",omitempty"` // to shard 0
-	Remove int              `json:",omitempty"` // to that shard, and then to shard 0
-	Lead   uint64           `json:",omitempty"` // the follower that asks for the leadership
-	Clock  bool             `json:",omitempty"`
+	Enroll    *topo.Enrollment `json:",omitempty"` // to shard 0
+	Remove    int              `json:",omitempty"` // to that shard, and then to shard 0
+	Lead      uint64           `json:",omitempty"` // the follower that asks for the leadership
+	Clock     bool             `json:",omitempty"`
+	LoadUsers bool             `json:",omitempty"` // to any process of the same machine: read the aclfile
 }
 
 type answer struct {
@@ -68,7 +69,7 @@ func (m *Mesh) answer(q Request) (a answer) {
 	m.mu.Unlock()
 	switch {
 	case q == Request{}:
-	case server == nil || !leads:
+	case server == nil || !leads && !q.LoadUsers:
 		a.Retry = true
 	case q.Clock:
 		return m.tellTime()
@@ -174,6 +175,29 @@ func (m *Mesh) Reach(nodes []cluster.Node) error {
 		}
 	}
 	return nil
+}
+
+// Siblings returns the processes of the other shards on this machine. They share its configuration files.
+func (m *Mesh) Siblings() (list []cluster.Node) {
+	self := m.opts.Node
+	first := self.Port - m.opts.Index
+	for _, s := range m.Topology().Shards {
+		for _, n := range s.Nodes {
+			if n.Host == self.Host && n.Port != self.Port && n.Port >= first && n.Port < first+m.opts.Processes {
+				list = append(list, n)
+			}
+		}
+	}
+	return list
+}
+
+// LoadUsers has a sibling read the aclfile.
+func (m *Mesh) LoadUsers(n cluster.Node) error {
+	a, err := m.call(m.ctx, topo.PeerOf(0, n), Request{LoadUsers: true})
+	if err == nil && a.Refusal != "" {
+		err = errors.New(a.Refusal)
+	}
+	return err
 }
 
 // AskToLead asks the shard's leader to transfer the leadership to this node.
