@@ -16,9 +16,9 @@ import (
 
 var unpaged = flag.String("unpaged", "", "a `binary` of 9d09ff5; default: built from the git history")
 
-// TestRollingUpgradeToPages checks that a cluster keeps store format 4, with snapshots in both directions, until its
-// last member is upgraded.
-func TestRollingUpgradeToPages(t *testing.T) {
+// TestUpgradeToPages checks that a cluster of 0.1.0 can be upgraded with all nodes stopped, and keeps store format 4 until its last member
+// is upgraded.
+func TestUpgradeToPages(t *testing.T) {
 	if !*history {
 		t.Skip("run by make upgrade")
 	}
@@ -77,13 +77,17 @@ func TestRollingUpgradeToPages(t *testing.T) {
 		check(t, err)
 	}
 	expect(false, 2, "before the upgrade")
-	restart(0, current, true)
-	restart(1, current, false)
-	expect(false, 0, "after a snapshot from the old release")
-	cluster.Nodes[2].Kill()
-	expect(false, 0, "while the old member is down")
-	restart(2, old, true)
-	expect(false, 2, "after a snapshot from the new release")
+	cluster.AwaitWhole(t)
+	for _, node := range cluster.Nodes {
+		node.Kill()
+	}
+	cluster.Start(t, 2)
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+	cluster.Start(t, 0)
+	cluster.Start(t, 1)
+	cluster.Nodes[0].AwaitLog(t, "it runs an older evald")
+	expect(false, cluster.Leader(t), "while the old member is refused")
 	restart(2, current, false)
 	expect(true, 0, "after the upgrade")
 	restart(1, current, true)
