@@ -27,6 +27,7 @@ type passwordRecord struct {
 // node is no edit, unless the node seeds a cluster: its data comes from a backup or a single server, and the store decides.
 func passwordEdited(dir, password string, seeds bool) (time.Time, error) {
 	path, known := filepath.Join(dir, passwordFile), passwordRecord{}
+	files.Restrict(path)
 	text, err := os.ReadFile(path)
 	hasRecord := errors.Join(err, json.Unmarshal(text, &known)) == nil
 	record := passwordRecord{SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte(password)))}
