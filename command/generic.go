@@ -426,15 +426,13 @@ func scanReply(c *Ctx, o *scanOptions, step func(cursor uint64, n *int) (next ui
 	defer c.release(buf)
 	out := c.Reply
 	c.Reply = buf
-	n, seen, cursor := 0, 0, o.cursor
-	for tries := 0; ; tries++ {
+	n, seen, steps := 0, 0, 0
+	cursor := c.KS.ScanPage(o.cursor, func(position uint64) (uint64, bool) {
 		c.KS.YieldPoint(0)
-		next, more := step(cursor, &n)
-		seen += more
-		if cursor = next; cursor == 0 || seen >= o.count || tries > o.count*10 {
-			break
-		}
-	}
+		next, more := step(position, &n)
+		seen, steps = seen+more, steps+1
+		return next, seen >= o.count || steps > o.count*10
+	})
 	c.Reply = out
 	out.Array(2)
 	out.Bulk(strconv.AppendUint(c.scratch[:0], cursor, 10))

@@ -18,7 +18,11 @@ type bigHash struct {
 	packed bool
 }
 
-func newBigHash() *bigHash { return &bigHash{} }
+func (ks *Keyspace) newBigHash() *bigHash {
+	o := &bigHash{}
+	o.SetHashKey(&ks.keys.tables)
+	return o
+}
 
 func (h *bigHash) element(dst, field []byte) ([]byte, bool) {
 	val, at, ok := h.Get(field)

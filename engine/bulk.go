@@ -93,7 +93,7 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 	case v.Kind == rdb.Stream:
 		return KindStream, &bigStream{ks, v.Stream}
 	case v.Kind == rdb.Hash && len(v.Fields) > l.HashMaxListpackEntries:
-		h := newBigHash()
+		h := ks.newBigHash()
 		h.Reserve(len(v.Fields))
 		for _, f := range v.Fields {
 			ks.YieldPoint(len(f.Value))
@@ -102,7 +102,7 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 		h.Index()
 		return KindHashBig, h
 	case v.Kind == rdb.ZSet && len(v.Members) > l.ZSetMaxListpackEntries:
-		b := zset.NewBuilder(len(v.Members))
+		b := zset.NewBuilder(len(v.Members), &ks.keys.tables)
 		for i := len(v.Members) - 1; i >= 0; i-- { // DUMP writes the highest score first
 			ks.YieldPoint(len(v.Members[i].Name))
 			b.Add(v.Members[i].Name, v.Members[i].Score)

@@ -170,6 +170,9 @@ func (c *checker) value(db *DB, e entry, name string) error {
 	if o.v.length() == 0 && o.v.mustNotBeEmpty() {
 		return errors.New("empty")
 	}
+	if t, ok := o.v.(keyed); ok && t.HashKey() != &c.ks.keys.tables {
+		return errors.New("its table has a hash key of its own")
+	}
 	if h, ok := o.v.(*bigHash); ok {
 		if err := c.hash(h, db.idle(e)); err != nil {
 			return err

@@ -59,7 +59,7 @@ func (db *DB) Flush() int {
 
 // empty forgets every entry.
 func (db *DB) empty() {
-	db.dict, db.blocks, db.ttl, db.used = dict.NewWeak(keyOffset), &blocks{}, expiryHeap{}, 0
+	db.dict, db.blocks, db.ttl, db.used = db.ks.newDict(), &blocks{}, expiryHeap{}, 0
 	db.protected, db.slots, db.timedHashes = tally{}, slotCounts{}, timedHashes{}
 }
 

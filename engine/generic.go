@@ -174,7 +174,7 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) {
 }
 
 // Scan calls f for the live keys of one step of a SCAN and returns the next cursor. Cursor 0 begins and
-// ends a scan. Keys are valid only during f. Scan removes the expired keys that it meets.
+// ends a scan; clients get theirs from ScanPage. Keys are valid only during f. Scan removes the expired keys that it meets.
 func (db *DB) Scan(cursor uint64, f func(key []byte, t Type)) uint64 {
 	ks := db.ks
 	ks.ReadAll()

@@ -207,7 +207,8 @@ func (h *Hash) setCompact(field, val []byte) (created, ok bool) {
 
 // convert makes the hash big.
 func (h *Hash) convert(packed bool) {
-	big := &bigHash{packed: packed}
+	big := h.db.ks.newBigHash()
+	big.packed = packed
 	if h.e != nil {
 		h.all(func(field, val []byte, at int64) bool { big.Stage(field, val, at); return true })
 		big.Index()
@@ -295,7 +296,8 @@ func (h *Hash) Scan(cursor uint64, f func(field, val []byte)) uint64 {
 // ScanCount is Scan for a caller that wants about count fields. It may get fewer.
 func (h *Hash) ScanCount(cursor uint64, count int, f func(field, val []byte)) uint64 {
 	if !h.isInline() {
-		return h.big().Scan(tableCursor(cursor), func(field, val []byte, at int64) {
+		h.db.ks.mustShareKey(h.big())
+		return h.big().Scan(cursor, func(field, val []byte, at int64) {
 			if !h.db.ks.hides(at) {
 				f(field, val)
 			}

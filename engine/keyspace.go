@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/siphash"
 )
 
 // Options are fixed for a keyspace's life.
@@ -56,6 +57,7 @@ type Keyspace struct {
 	byID    [256]*DB // by id
 	queues  queueTable
 	random  func() uint64
+	keys    *hashKeys
 	objects objectTable
 	hashes  timeHeap[hashTimer] // big hashes with expiring fields
 	now     int64               // unix ms, frozen during a unit
@@ -171,6 +173,7 @@ func New(o Options) *Keyspace {
 	}
 	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, MinChunked: 128, MinBulk: defaultMinBulk,
 		named: map[byte]RowSource{}}
+	ks.keys = &hashKeys{siphash.RandomKey(), siphash.RandomKey()}
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}
 	ks.makeDatabases(min(o.Databases, hiddenID))
@@ -243,7 +246,13 @@ type DB struct {
 }
 
 func newDB(ks *Keyspace, index int) *DB {
-	return &DB{ks: ks, index: index, id: index, dict: dict.NewWeak(keyOffset), blocks: &blocks{}}
+	return &DB{ks: ks, index: index, id: index, dict: ks.newDict(), blocks: &blocks{}}
+}
+
+func (ks *Keyspace) newDict() *dict.Dict {
+	d := dict.NewWeak(keyOffset)
+	d.SetHashKey(&ks.keys.tables)
+	return d
 }
 
 // Index returns the database's number.

@@ -13,11 +13,11 @@ import (
 func (ks *Keyspace) newBig(k Kind) object {
 	switch k {
 	case KindHashBig:
-		return newBigHash()
+		return ks.newBigHash()
 	case KindZSetBig:
-		return newBigZSet()
+		return ks.newBigZSet()
 	case KindSetBig:
-		return newBigSet()
+		return ks.newBigSet()
 	case KindListBig:
 		return newBigList()
 	case kindLongString:

@@ -3,10 +3,7 @@ package engine
 // A medium collection has outgrown Redis's small encodings, but is still one block and one row. flagOutgrown makes it answer as the hash
 // table or skip list that Redis would have. Since store format 10.
 
-import (
-	"github.com/evald/evald/internal/base/murmur"
-	"github.com/evald/evald/internal/base/storeformat"
-)
+import "github.com/evald/evald/internal/base/storeformat"
 
 const (
 	flagOutgrown = flagGrown
@@ -47,51 +44,3 @@ func reportedKind(e entry) Kind {
 	}
 	return k
 }
-
-// The cursor of a medium collection is mediumCursor plus the lowest hash value that is still to be visited. No table has so many buckets
-// that it returns such a cursor. A scan starts again if the layout has changed under it, which repeats elements but misses none.
-const (
-	mediumCursor = 1 << 30
-	scanHashes   = 1 << 16
-)
-
-// A scanStep is a range of hash values.
-type scanStep struct{ from, to uint64 }
-
-// scanStep returns the step of a scan of an inline collection that has about count elements. As in Redis, a small one is a single step.
-func (v *value) scanStep(cursor uint64, count int) scanStep {
-	s, n := scanStep{to: scanHashes}, v.Len()
-	if !v.outgrown() {
-		return s
-	}
-	if cursor-mediumCursor < scanHashes {
-		s.from = cursor - mediumCursor
-	}
-	if count < n {
-		s.to = min(s.to, s.from+uint64(max(count, 1)*scanHashes/n))
-	}
-	v.db.ks.effort += n * elementEffort
-	return s
-}
-
-func (s scanStep) has(name []byte) bool {
-	return s.to-s.from == scanHashes || uint64(murmur.Sum32(name, 0)%scanHashes)-s.from < s.to-s.from
-}
-
-func (s scanStep) next() uint64 {
-	if s.to == scanHashes {
-		return 0
-	}
-	return mediumCursor + s.to
-}
-
-// tableCursor returns where a scan continues in a big collection.
-func tableCursor(cursor uint64) uint64 {
-	if cursor-mediumCursor < scanHashes {
-		return 0
-	}
-	return cursor
-}
-
-// scanCount is about how many elements a step of a table's scan has.
-const scanCount = 10

@@ -27,6 +27,7 @@ func (ks *Keyspace) Reload() error {
 	}
 	slices.SortFunc(rows, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
 	fresh := New(Options{Databases: len(ks.dbs), Random: ks.random})
+	fresh.keys = ks.keys // of the collections that adopt takes
 	fresh.Limits, fresh.now, fresh.nowUs = ks.Limits, ks.now, ks.nowUs
 	l := fresh.NewLoader()
 	for _, r := range rows {

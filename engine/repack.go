@@ -20,7 +20,7 @@ type mediumForm struct {
 	value []byte // in Keyspace.scratch
 }
 
-// mediumFormOf returns false if o must stay big. It sorts the elements, so the result does not depend on a table's seed.
+// mediumFormOf returns false if o must stay big. It sorts the elements, so the result does not depend on the hash key.
 func (ks *Keyspace) mediumFormOf(o object) (m mediumForm, ok bool) {
 	m = mediumForm{flags: flagOutgrown, value: ks.scratch[:0]}
 	l, n, limit := &ks.Limits, o.length(), 0

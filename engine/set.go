@@ -105,7 +105,7 @@ func (s *Set) addInline(m []byte) bool {
 
 // convert makes an inline or absent set big.
 func (s *Set) convert() {
-	big := newBigSet()
+	big := s.db.ks.newBigSet()
 	s.Each(func(m []byte) bool { big.Stage(m); return true })
 	big.Index()
 	s.promote(KindSetBig, big)
@@ -219,7 +219,8 @@ func (s *Set) Scan(cursor uint64, f func(m []byte)) uint64 { return s.ScanCount(
 // ScanCount is Scan for a caller that wants about count members. It may get fewer.
 func (s *Set) ScanCount(cursor uint64, count int, f func(m []byte)) uint64 {
 	if !s.isInline() {
-		return s.big().Scan(tableCursor(cursor), f)
+		s.db.ks.mustShareKey(s.big())
+		return s.big().Scan(cursor, f)
 	}
 	step := s.scanStep(cursor, count)
 	s.Each(func(m []byte) bool {
@@ -234,7 +235,11 @@ func (s *Set) ScanCount(cursor uint64, count int, f func(m []byte)) uint64 {
 // bigSet is a set in pages. Row value: empty.
 type bigSet struct{ paged.Set }
 
-func newBigSet() *bigSet { return &bigSet{} }
+func (ks *Keyspace) newBigSet() *bigSet {
+	o := &bigSet{}
+	o.SetHashKey(&ks.keys.tables)
+	return o
+}
 
 func (s *bigSet) validRow([]byte) error { return nil }
 func (s *bigSet) stage(m, _ []byte)     { s.Stage(m) }

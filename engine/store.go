@@ -25,7 +25,7 @@ func (db *DB) StoreSet(key []byte, n int, member func(i int) []byte) Set {
 	if s.storeSmall(n, member) {
 		return s
 	}
-	big, bytes := newBigSet(), 0
+	big, bytes := db.ks.newBigSet(), 0
 	big.Reserve(n)
 	for i := range n {
 		m := member(i)
@@ -80,7 +80,7 @@ func (db *DB) StoreZSet(key []byte, n int, member func(i int) ([]byte, float64))
 	if z.storeSmall(n, member) {
 		return z
 	}
-	b, bytes := zset.NewBuilder(n), 0
+	b, bytes := zset.NewBuilder(n, &db.ks.keys.tables), 0
 	for i := range n {
 		m, score := member(i)
 		db.ks.YieldPoint(len(m))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/zset"
+	"github.com/evald/evald/internal/base/siphash"
 )
 
 // ZSet is a sorted set opened for one command. It is valid until another key of the database is changed.
@@ -162,7 +163,7 @@ func pairBelow(b []byte, off, at int, member []byte, score float64, scratch []by
 }
 
 func (z *ZSet) convert() {
-	big := newBigZSet()
+	big := z.db.ks.newBigZSet()
 	z.Walk(0, z.Len(), false, func(m []byte, s float64) bool { big.z.Stage(m, s); return true })
 	big.z.Index()
 	z.promote(KindZSetBig, big)
@@ -352,7 +353,8 @@ func (z *ZSet) Scan(cursor uint64, f func(member []byte, score float64)) uint64 
 // ScanCount is Scan for a caller that wants about count members. It may get fewer.
 func (z *ZSet) ScanCount(cursor uint64, count int, f func(member []byte, score float64)) uint64 {
 	if !z.small() {
-		return z.big().Scan(tableCursor(cursor), f)
+		z.db.ks.mustShareKey(z.big())
+		return z.big().Scan(cursor, f)
 	}
 	step := z.scanStep(cursor, count)
 	z.Walk(0, z.Len(), false, func(m []byte, s float64) bool {
@@ -372,7 +374,13 @@ type bigZSet struct {
 	z zset.Sorted
 }
 
-func newBigZSet() *bigZSet { return &bigZSet{} }
+func (ks *Keyspace) newBigZSet() *bigZSet {
+	o := &bigZSet{}
+	o.z.SetHashKey(&ks.keys.tables)
+	return o
+}
+
+func (z *bigZSet) HashKey() *siphash.Key { return z.z.HashKey() }
 
 var errBadScore = errors.New("bad score")
 

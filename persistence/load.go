@@ -64,12 +64,17 @@ func (t *Tables) load(overlay *pebble.Batch, ks *engine.Keyspace, progress func(
 	if index, err = t.readNumber(rows, commitRow); err != nil {
 		return 0, err
 	}
+	secret, err := t.readNumber(rows, saltRow)
+	if err != nil {
+		return 0, err
+	}
 	l := load{t: t, rows: rows, Loader: ks.NewLoader(), progress: func(done int) error {
 		if progress == nil {
 			return nil
 		}
 		return progress(done, max(total, done))
 	}}
+	l.UseSecret(secret)
 	for _, table := range tables {
 		if first {
 			l.sampled += table.raw

@@ -101,7 +101,7 @@ var (
 	formatRow = []byte(storeformat.Row)
 	commitRow = []byte("!commit") // number of the newest commit among the rows, u64; in a replica: index of its newest entry
 	termRow   = []byte("!term")   // term of that entry, u64; in a replica only
-	saltRow   = []byte("!wal")    // seeds the checksums of the WAL, u64
+	saltRow   = []byte("!wal")    // a secret that seeds the checksums of the WAL and the hash keys of the keyspace, u64
 )
 
 // Store is an open store.

@@ -94,7 +94,7 @@ func (d *Dict) put(home, tag uint64, e Entry) {
 	for depth := 1; ; depth++ {
 		if m := b.vacant(); m != 0 {
 			b.set(slotOf(m), tag, e)
-			d.depth = max(d.depth, depth)
+			d.depth, d.newDepth = max(d.depth, depth), max(d.newDepth, depth)
 			return
 		}
 		if !b.chained() {

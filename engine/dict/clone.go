@@ -8,7 +8,7 @@ import (
 // Clone returns a dict with what clone returns for each entry, which must have the same key. It copies the buckets as
 // they are and hashes nothing. clone must not change d.
 func (d *Dict) Clone(clone func(Entry) Entry) *Dict {
-	c := &Dict{seed: d.seed, keyOff: d.keyOff, weak: d.weak, used: d.used, depth: d.depth}
+	c := &Dict{hashKey: d.hashKey, keyOff: d.keyOff, weak: d.weak, used: d.used, depth: d.depth, newDepth: d.newDepth}
 	const group = 16
 	for i := range d.n {
 		if i%group == 0 {

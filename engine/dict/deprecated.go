@@ -6,5 +6,5 @@ package dict
 //
 // Deprecated: use New.
 func (d *Dict) Clear() {
-	*d = Dict{seed: d.seed, keyOff: d.keyOff, weak: d.weak, depth: 1, paused: d.paused}
+	*d = Dict{hashKey: d.hashKey, keyOff: d.keyOff, weak: d.weak, depth: 1, paused: d.paused}
 }

@@ -20,9 +20,10 @@ package dict
 
 import (
 	"encoding/binary"
-	"hash/maphash"
 	"math/bits"
 	"unsafe"
+
+	"github.com/evald/evald/internal/base/siphash"
 )
 
 // Entry points at the first byte of an entry's block. The dict keeps the block alive unless it is weak. It never writes to it.
@@ -39,19 +40,20 @@ const (
 
 // Dict is a hash table of entries. The zero value is not usable; see New.
 type Dict struct {
-	seed   maphash.Seed
-	keyOff int
-	weak   bool
-	used   int
-	n      uint64 // buckets in use; mask+1 <= n < 2*(mask+1), or 0 while nothing was ever inserted
-	mask   uint64 // 2^level - 1; buckets below n-(mask+1) are already split for the next level
-	pages  []page
+	hashKey *siphash.Key
+	keyOff  int
+	weak    bool
+	used    int
+	n       uint64 // buckets in use; mask+1 <= n < 2*(mask+1), or 0 while nothing was ever inserted
+	mask    uint64 // 2^level - 1; buckets below n-(mask+1) are already split for the next level
+	pages   []page
 
 	// recent is the slot that was found last, because scripts call several commands on one key. Everything
 	// that moves entries clears it.
 	recent *Entry
 
 	depth    int       // upper bound of the buckets in any chain
+	newDepth int       // the same for the chains that were split at this level
 	children int       // child buckets in chains
 	spare    []*bucket // child buckets in none
 	paused   int       // iterations in progress: no bucket is split, folded or compacted
@@ -62,7 +64,7 @@ func New(keyOff int) *Dict {
 	if keyOff < 4 {
 		panic("dict: key offset leaves no room for the key's length")
 	}
-	return &Dict{seed: maphash.MakeSeed(), keyOff: keyOff, depth: 1}
+	return &Dict{hashKey: new(siphash.RandomKey()), keyOff: keyOff, depth: 1}
 }
 
 // NewWeak returns an empty dict that does not keep its entries alive. An entry must live until it has left the table.
@@ -71,6 +73,9 @@ func NewWeak(keyOff int) *Dict {
 	d.weak = true
 	return d
 }
+
+// SetHashKey replaces the random key of an empty dict. Dicts with the same key scan in the same order.
+func (d *Dict) SetHashKey(key *siphash.Key) { d.hashKey = key }
 
 // Len returns the number of entries.
 func (d *Dict) Len() int { return d.used }
@@ -124,7 +129,7 @@ func (d *Dict) FindSlot(key []byte) *Entry {
 	if s := d.recent; s != nil && d.equal(*s, key) {
 		return s
 	}
-	hash := maphash.Bytes(d.seed, key)
+	hash := d.hashKey.Sum(key)
 	b, probe := d.bucket(d.home(hash)), probeOf(hash)
 	for {
 		for m := b.match(probe); m != 0; m &= m - 1 {
@@ -147,7 +152,7 @@ func (d *Dict) Insert(e Entry) {
 	if d.n == 0 {
 		d.addBucket()
 	}
-	hash := maphash.Bytes(d.seed, d.Key(e))
+	hash := d.hashKey.Sum(d.Key(e))
 	d.put(d.home(hash), tagOf(hash), e)
 	d.used++
 	if d.paused == 0 {
@@ -175,7 +180,7 @@ func (d *Dict) InsertAll(entries []Entry) {
 			continue
 		}
 		for i, e := range entries[:n] {
-			hash := maphash.Bytes(d.seed, d.Key(e))
+			hash := d.hashKey.Sum(d.Key(e))
 			homes[i], tags[i] = d.home(hash), tagOf(hash)
 		}
 		for i, h := range homes[:n] {
@@ -210,7 +215,7 @@ func (d *Dict) Delete(key []byte) Entry {
 		return nil
 	}
 	d.recent = nil
-	hash := maphash.Bytes(d.seed, key)
+	hash := d.hashKey.Sum(key)
 	home, probe := d.home(hash), probeOf(hash)
 	for b := d.bucket(home); ; b = b.child() {
 		for m := b.match(probe); m != 0; m &= m - 1 {
@@ -248,6 +253,7 @@ func (d *Dict) Reserve(n int) {
 	if len(d.pages) == 0 && want > 1 {
 		d.pages = append(d.pages, page{buckets: d.make(int(min(want, pageSize)))[:0]})
 	}
+	d.newDepth = d.depth
 	for d.n < want {
 		d.addBucket()
 	}

@@ -332,3 +332,18 @@ func TestInsertAllInsertsAll(t *testing.T) {
 		}
 	}
 }
+
+// Keys that arrive in the order of a scan share few buckets at first. Random must not pay for those chains once they are gone.
+func TestDepthAfterCopyInScanOrder(t *testing.T) {
+	from, to := New(4), New(4)
+	to.SetHashKey(from.hashKey)
+	for i := range uint32(100_000) {
+		from.Insert(Entry(&binary.LittleEndian.AppendUint32([]byte{4, 0, 0, 0}, i)[0]))
+	}
+	for cursor := from.Scan(0, to.Insert); cursor != 0; {
+		cursor = from.Scan(cursor, to.Insert)
+	}
+	if to.Len() != from.Len() || to.depth > 20 {
+		t.Errorf("the copy has %d keys and depth %d, want %d keys and depth at most 20", to.Len(), to.depth, from.Len())
+	}
+}

@@ -1,7 +1,5 @@
 package dict
 
-import "hash/maphash"
-
 // PrefetchBatch is the most keys that Prefetch takes.
 const PrefetchBatch = 16
 
@@ -16,7 +14,7 @@ func (d *Dict) Prefetch(keys [][]byte) (sum uint64) {
 	var buckets [PrefetchBatch]*bucket
 	var probes [PrefetchBatch]uint64
 	for i, key := range keys {
-		hash := maphash.Bytes(d.seed, key)
+		hash := d.hashKey.Sum(key)
 		buckets[i], probes[i] = d.bucket(d.home(hash)), probeOf(hash)
 	}
 	for i := range keys {

@@ -2,8 +2,6 @@ package dict
 
 // This file grows and shrinks the table, one bucket at a time.
 
-import "hash/maphash"
-
 // split adds a bucket at the end and divides the bucket at the split point between itself and the new one.
 func (d *Dict) split() {
 	bit := d.mask + 1
@@ -12,14 +10,17 @@ func (d *Dict) split() {
 	b := d.bucket(low)
 	old := *b
 	*b = bucket{}
-	d.putAll(old, d.page(low), func(e Entry) uint64 { return low | maphash.Bytes(d.seed, d.Key(e))&bit })
+	d.putAll(old, d.page(low), func(e Entry) uint64 { return low | d.hashKey.Sum(d.Key(e))&bit })
+	if d.n == 2*bit { // every chain was split. Keys that arrive in the order of a scan make long ones, which would slow Random for good
+		d.depth, d.newDepth = max(d.newDepth, 1), 0
+	}
 }
 
 // fold moves the entries of the last bucket to its partner, the bucket from which it was once split.
 func (d *Dict) fold() {
 	last := d.n - 1
 	if last == d.mask {
-		d.mask >>= 1
+		d.mask, d.newDepth = d.mask>>1, d.depth
 	}
 	b, low := d.bucket(last), last&d.mask
 	old := *b

@@ -1,5 +1,7 @@
 package zset
 
+import "github.com/evald/evald/internal/base/siphash"
+
 // A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it checks the order as it
 // goes, which leaves less work for the end.
 type Builder struct {
@@ -7,9 +9,10 @@ type Builder struct {
 	mixed bool // the members are not in order
 }
 
-// NewBuilder returns a builder with room for n members.
-func NewBuilder(n int) *Builder {
+// NewBuilder returns a builder with room for n members. key is for SetHashKey.
+func NewBuilder(n int, key *siphash.Key) *Builder {
 	z := &Sorted{staged: make([]scored, 0, n)}
+	z.SetHashKey(key)
 	z.Reserve(n)
 	return &Builder{z: z}
 }

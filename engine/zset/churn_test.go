@@ -55,7 +55,7 @@ func TestChurn(t *testing.T) {
 			same(t, &z, nil)
 			z = clone
 			same(t, &z, m)
-			b := NewBuilder(len(m))
+			b := NewBuilder(len(m), nil)
 			for i := range m {
 				p := m[(i+round%2)%len(m)] // in order, or nearly
 				b.Add([]byte(p.member), p.score)

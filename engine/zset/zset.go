@@ -15,6 +15,8 @@ package zset
 import (
 	"math"
 	"reflect"
+
+	"github.com/evald/evald/internal/base/siphash"
 )
 
 // Sorted is a sorted set. The zero value is an empty one.
@@ -34,6 +36,12 @@ func mustBeNumber(score float64) {
 		panic("zset: NaN score")
 	}
 }
+
+// SetHashKey gives an empty set its hash key, which is otherwise random. Sets with the same key scan in the same order.
+func (z *Sorted) SetHashKey(key *siphash.Key) { z.tree.members.SetHashKey(key) }
+
+// HashKey returns the set's hash key.
+func (z *Sorted) HashKey() *siphash.Key { return z.tree.members.HashKey() }
 
 // Len returns the number of members.
 func (z *Sorted) Len() int { return z.tree.members.Len() }

@@ -25,7 +25,7 @@ func refused() []Parameter {
 			Value:   Only{Text{new(string)}, []string{"", "C", "POSIX"}, "SORT ALPHA compares bytes, as in the C locale"},
 			Summary: "The locale for SORT ALPHA."},
 		{Name: "hash-seed", Default: "", Mode: Immutable,
-			Value:   only(Text{new(string)}, "", "a SCAN cursor is valid only on the process that returned it"),
+			Value:   only(Text{new(string)}, "", "the nodes of a group already share a secret seed, and scan in the same order"),
 			Summary: "Valkey scans keys in the same order on every node."},
 		{Name: "import-mode", Default: "no",
 			Value:   only(Bool{new(bool)}, "no", "move data as docs/operate/migrate.md describes"),

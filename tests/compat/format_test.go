@@ -50,15 +50,15 @@ func TestOldNodeHoldsBackOtherShards(t *testing.T) {
 		c := proctest.Dial(t, second.Addrs[0])
 		return try(c, "TS.ADD a * 1").Kind == ':' || try(c, "TS.ADD b * 1").Kind == ':'
 	})
-	awaitInfo(t, second.Addrs[0], "\nstore_format:10\r\nusable_store_format:7")
+	awaitInfo(t, second.Addrs[0], "\nstore_format:11\r\nusable_store_format:7")
 
 	first.Nodes[0].Signal(syscall.SIGTERM)
 	<-first.Nodes[0].Done
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
 	first.Start(t, 0)
-	awaitInfo(t, second.Addrs[0], "usable_store_format:10")
-	awaitInfo(t, first.Addrs[0], "usable_store_format:10")
+	awaitInfo(t, second.Addrs[0], "usable_store_format:11")
+	awaitInfo(t, first.Addrs[0], "usable_store_format:11")
 }
 
 // 0.3.0 accepts cluster-port without effect, and cannot reach a node that has one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -45,11 +46,20 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		writers[i].name = fmt.Sprint("w", i)
 		running.Go(func() { writers[i].run(ctx, t, cluster.Addrs[i%3]) })
 	}
+	cluster.DialLeader(t).Do("EVAL", "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1], i) redis.call('SET', i, '') end", "1", "scanned",
+		fmt.Sprint(scanned))
+	upgraded := map[string]bool{}
 	// After each step every node is the leader once, so both versions replicate and proxy to each other.
 	rotate := func() {
 		for _, addr := range cluster.Addrs {
 			if leader := cluster.Addrs[cluster.Leader(t)]; leader != addr {
+				scans := []func(addr string){beginScan(t, leader, "SCAN"), beginScan(t, leader, "SSCAN scanned")}
 				run(t, ".", current, "cluster", "failover", "--addr", leader, addr)
+				for _, finish := range scans {
+					if upgraded[leader] || upgraded[addr] { // between two nodes of 0.7.0 a scan skips
+						finish(addr)
+					}
+				}
 			}
 			for i := range writers {
 				writers[i].AwaitWrites(t, 20)
@@ -63,6 +73,7 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		<-cluster.Nodes[i].Done
 		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
+		upgraded[cluster.Addrs[i]] = true
 		rotate()
 	}
 	stop()
@@ -76,6 +87,32 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	for i := range writers {
 		writers[i].verify(t, cluster.Addrs[cluster.Leader(t)])
 		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].Acknowledged())
+	}
+}
+
+const scanned = 10_000
+
+// beginScan scans half of the numbers up to scanned. finish scans the rest on another node, and checks that it has seen all.
+func beginScan(t *testing.T, addr, command string) (finish func(addr string)) {
+	cursor, seen := "0", map[int]bool{}
+	scan := func(addr string, enough int) {
+		c := proctest.Dial(t, addr)
+		defer c.Close()
+		for more := true; more; more = cursor != "0" && len(seen) < enough {
+			page := c.Do(command, cursor, "COUNT", "200").Elems
+			cursor = page[0].Text
+			for _, name := range page[1].Elems {
+				if n, err := strconv.Atoi(name.Text); err == nil {
+					seen[n] = true
+				}
+			}
+		}
+	}
+	scan(addr, scanned/2)
+	return func(next string) {
+		if scan(next, scanned); len(seen) != scanned {
+			t.Errorf("%s from %s to %s has seen %d of %d", command, addr, next, len(seen), scanned)
+		}
 	}
 }
 

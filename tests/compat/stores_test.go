@@ -45,7 +45,8 @@ func fixtures(t *testing.T) (all []fixture) {
 			all = append(all, fixture(fmt.Sprint(f.kind, "-", i+1)))
 		}
 	}
-	return append(all, "raft-8", "raft-9", "raft-10") // each log has the entry that raises the store format, whose version is that format
+	// Each of these logs has the entry that raises the store format, whose version is that format.
+	return append(all, "raft-8", "raft-9", "raft-10", "raft-11")
 }
 
 func (f fixture) file(suffix string) string { return "testdata/stores/" + string(f) + suffix }

@@ -83,7 +83,7 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 		}
 	}
 	upgrade(2)
-	awaitInfo(t, cluster.Addrs[2], "\nstore_format:10")
+	awaitInfo(t, cluster.Addrs[2], "\nstore_format:11")
 
 	// The new features need no particular node, and the old release cannot come back.
 	cluster.Nodes[2].Kill()

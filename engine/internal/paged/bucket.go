@@ -66,7 +66,7 @@ func (t *table) put(home uint32, tag uint64, r Ref) {
 		b.next = uint32(t.overflow.Len()) + 1 // before Push, which may move b
 		b = t.overflow.At(t.overflow.Push(&t.mem))
 		b.home = home
-		t.depth = max(t.depth, depth)
+		t.depth, t.newDepth = max(t.depth, depth), max(t.newDepth, depth)
 	}
 }
 

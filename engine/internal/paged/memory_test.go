@@ -12,12 +12,14 @@ import (
 
 	"github.com/evald/evald/engine/internal/paged"
 	"github.com/evald/evald/engine/zset"
+	"github.com/evald/evald/internal/base/siphash"
 	"github.com/evald/evald/internal/testutil/testseed"
 )
 
 type collection interface {
 	MemUsage() int
 	Check() error
+	SetHashKey(*siphash.Key)
 }
 
 // shape describes n elements with names of 10 bytes.
@@ -26,7 +28,7 @@ type shape struct {
 	n, value int
 }
 
-func (s shape) fill() (c collection, add, remove func(i int)) {
+func (s shape) fill(key *siphash.Key) (c collection, add, remove func(i int)) {
 	buf, val := make([]byte, 10), make([]byte, s.value)
 	name := func(i int) []byte { return binary.BigEndian.AppendUint64(buf[:2], uint64(i)) }
 	switch s.kind {
@@ -50,6 +52,7 @@ func (s shape) fill() (c collection, add, remove func(i int)) {
 			}
 		}
 	}
+	c.SetHashKey(key)
 	for i := range s.n {
 		add(i)
 	}
@@ -65,6 +68,7 @@ func heap() (bytes, objects float64) {
 }
 
 func TestObjectsAndMemUsage(t *testing.T) {
+	key := siphash.RandomKey()
 	for _, want := range []struct {
 		shape
 		objects, bytes float64
@@ -86,7 +90,7 @@ func TestObjectsAndMemUsage(t *testing.T) {
 			bytes0, objects0 := heap()
 			usage, n := 0.0, float64(len(all))
 			for i := range all {
-				c, _, remove := want.fill()
+				c, _, remove := want.fill(&key)
 				for j := 0; halved && j < want.n; j += 2 {
 					remove(j + 1)
 				}
@@ -109,7 +113,7 @@ func TestChurnAndShrinking(t *testing.T) {
 	for _, s := range []shape{{"set", 500, 0}, {"zset", 500, 0}, {"set", 30_000, 0}, {"zset", 30_000, 0}, {"expiring", 10_000, 100},
 		{"hash", 5000, 1500}, {"hash", 5000, 2500}} {
 		for _, queue := range []bool{false, true} {
-			c, add, remove := s.fill()
+			c, add, remove := s.fill(nil)
 			start, peak, limit := c.MemUsage(), 0, 1.3
 			pick := func(i int) int { return i % s.n }
 			if !queue {
@@ -158,7 +162,7 @@ func BenchmarkRemoveAdd(b *testing.B) {
 	for _, kind := range []string{"set", "hash", "expiring", "zset"} {
 		for _, n := range []int{500, 1_000_000} {
 			b.Run(fmt.Sprint(kind, "/", n), func(b *testing.B) {
-				_, add, remove := shape{kind, n, 20}.fill()
+				_, add, remove := shape{kind, n, 20}.fill(nil)
 				r := rand.New(rand.NewPCG(1, 1))
 				b.ReportAllocs()
 				for b.Loop() {

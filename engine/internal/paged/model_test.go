@@ -220,3 +220,19 @@ func TestRandomIsFair(t *testing.T) {
 		}
 	}
 }
+
+// Members that arrive in the order of a scan share few buckets at first. Random must not pay for those chains once they are gone.
+func TestDepthAfterCopyInScanOrder(t *testing.T) {
+	var from, to Set
+	for i := range 100_000 {
+		from.Add(fmt.Append(nil, i))
+	}
+	to.SetHashKey(from.HashKey())
+	add := func(m []byte) { to.Add(m) }
+	for cursor := from.Scan(0, add); cursor != 0; {
+		cursor = from.Scan(cursor, add)
+	}
+	if err := to.Check(); err != nil || to.Len() != from.Len() || to.depth > 20 {
+		t.Errorf("the copy has %d members and depth %d, want %d members and depth at most 20; Check: %v", to.Len(), to.depth, from.Len(), err)
+	}
+}

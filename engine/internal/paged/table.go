@@ -1,9 +1,10 @@
 package paged
 
 import (
-	"hash/maphash"
 	"math/bits"
 	"slices"
+
+	"github.com/evald/evald/internal/base/siphash"
 )
 
 const (
@@ -16,11 +17,12 @@ type table struct {
 	store
 	buckets  Array[bucket]
 	overflow Array[bucket]
-	seed     maphash.Seed
+	hashKey  *siphash.Key
 	used     int
 	staged   *[]Ref // records that wait for Index
 	mask     uint32 // 2^level - 1, where 2^level <= buckets < 2^(level+1)
 	depth    uint32 // upper bound of the overflow buckets in a chain
+	newDepth uint32 // the same for the chains that were split at this level
 	paused   uint32 // iterations in progress: no Ref changes its slot
 	hand     uint32 // the page at which compaction looks next
 }
@@ -28,7 +30,13 @@ type table struct {
 // Len returns the number of elements.
 func (t *table) Len() int { return t.used }
 
-func (t *table) hash(name []byte) uint64 { return maphash.Bytes(t.seed, name) }
+// SetHashKey gives an empty table its key, which is otherwise random. Tables with the same key scan in the same order.
+func (t *table) SetHashKey(key *siphash.Key) { t.hashKey = key }
+
+// HashKey returns the table's key.
+func (t *table) HashKey() *siphash.Key { return t.hashKey }
+
+func (t *table) hash(name []byte) uint64 { return t.hashKey.Sum(name) }
 
 // home returns the first bucket of the chain for a hash.
 func (t *table) home(hash uint64) uint32 {
@@ -102,13 +110,16 @@ func (t *table) split() {
 		hash := t.hash(name)
 		t.put(t.home(hash), tagOf(hash), r)
 	}
+	if added == t.mask { // every chain was split. Names that arrive in the order of a scan make long ones, which would slow random for good
+		t.depth, t.newDepth = t.newDepth, 0
+	}
 }
 
 // fold moves the last chain to the one from which it was split.
 func (t *table) fold() {
 	last := uint32(t.buckets.Len() - 1)
 	if last == t.mask {
-		t.mask >>= 1
+		t.mask, t.newDepth = t.mask>>1, t.depth
 	}
 	head := t.buckets.At(last)
 	for b := *head; ; {
@@ -156,13 +167,13 @@ func (t *table) Reserve(n int) {
 	if want <= t.buckets.Len() || t.paused > 0 {
 		return
 	}
-	if t.buckets.Len() == 0 {
-		t.seed = maphash.MakeSeed()
+	if t.hashKey == nil {
+		t.hashKey = new(siphash.RandomKey())
 	}
 	t.buckets.Grow(want, &t.mem)
 	if t.used == 0 {
 		t.buckets.setLen(want)
-		t.mask = 1<<(bits.Len(uint(want))-1) - 1
+		t.mask, t.newDepth = 1<<(bits.Len(uint(want))-1)-1, t.depth
 		t.overflow.Grow(want/6, &t.mem) // about the least that a full table needs
 	}
 	for t.buckets.Len() < want {

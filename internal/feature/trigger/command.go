@@ -124,13 +124,12 @@ func scan(c *command.Ctx, step func(cursor uint64) (next uint64, found int)) (st
 	if err != nil {
 		return "", errCursor
 	}
-	for range steps {
-		var found int
-		cursor, found = step(cursor)
-		if cursor == 0 || found >= items {
-			break
-		}
-	}
+	taken := 0
+	cursor = c.KS.ScanPage(cursor, func(position uint64) (uint64, bool) {
+		next, found := step(position)
+		taken++
+		return next, found >= items || taken >= steps
+	})
 	return strconv.FormatUint(cursor, 10), nil
 }
 
