@@ -190,7 +190,7 @@ func (a *App) recoverNode(from, dir string, skipLog bool) error {
 	if !result.LastWrite.IsZero() {
 		missing = "writes acknowledged after " + result.LastWrite.UTC().Format(time.RFC3339Nano) + ", the newest one recovered"
 	}
-	fmt.Fprintf(a.Out, "may be missing: %s. Lock fences issued by such writes will be issued again\n", missing)
+	fmt.Fprintf(a.Out, "may be missing: %s\n", missing)
 	if r.Unconfirmed > 0 {
 		fmt.Fprintf(a.Out, "may be extra: the last %d entries were not known to be committed, so clients may have had no reply\n",
 			r.Unconfirmed)

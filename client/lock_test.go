@@ -375,18 +375,18 @@ func TestElectionTellsWhoLeads(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, n := t.Context(), name()
 		l, err := NewElection(c, n, "10.0.0.1:80", quick).Campaign(ctx, nil)
-		if err != nil || l.Fence() != 1 {
+		if err != nil || l.Fence() <= 0 {
 			t.Fatal(err)
 		}
 		short, cancel := context.WithCancel(ctx)
 		var seen Leader
 		_, err = NewElection(c, n, "", quick).Campaign(short, func(x Leader) { seen = x; cancel() })
-		if !errors.Is(err, ErrTaken) || seen.Meta != "10.0.0.1:80" || seen.Epoch != 1 || seen.ID != l.Token() {
+		if !errors.Is(err, ErrTaken) || seen.Meta != "10.0.0.1:80" || seen.Epoch != l.Fence() || seen.ID != l.Token() {
 			t.Fatal(seen, err)
 		}
 		l.Release(ctx)
 		next, err := NewElection(c, n, "", quick).Campaign(ctx, nil)
-		if err != nil || next.Fence() != 2 {
+		if err != nil || next.Fence() <= l.Fence() {
 			t.Fatal(err)
 		}
 		next.Release(ctx)

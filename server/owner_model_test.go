@@ -183,7 +183,8 @@ func TestOwnerModelFindsAPlantedGain(t *testing.T) {
 func runRoleModel(t *testing.T, seed int, library string) (violation string, locks int) {
 	admin, as := bankServer(t)
 	admin.load(library)
-	admin.starts("MSET credits:{a} 100 credits:{b} 100", "OK")
+	const first = 8_000_000_000_000_000 // ahead of the clock, so that fences count
+	admin.starts(fmt.Sprintf("MSET credits:{a} 100 credits:{b} 100 fence:{a} %d fence:{b} %[1]d", first), "OK")
 	wires, held := map[string]*wire{}, map[string]int{}
 	for _, tenant := range []string{"a", "b"} {
 		wires[tenant] = as(tenant, "~lock:* ~fence:* ~credits:{"+tenant+"} +fcall|hold")
@@ -206,7 +207,7 @@ func runRoleModel(t *testing.T, seed int, library string) (violation string, loc
 		}
 		for _, name := range []string{"a", "b"} {
 			got := admin.do("INCRBY credits:{"+name+"} 0") + " " + admin.do("INCRBY fence:{"+name+"} 0")
-			if want := fmt.Sprint(100, held[name]); got != want {
+			if want := fmt.Sprint(100, first+held[name]); got != want {
 				return fmt.Sprintf("%s: %s: the wallet and fence of %s are %s, want %s", caller, call, name, got, want), locks
 			}
 		}

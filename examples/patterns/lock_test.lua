@@ -5,10 +5,13 @@ local function acquire(who)
 end
 
 test('a lock that is not released frees itself', function()
-  expect(acquire('ann')).equals({1, 1, 10000})
+  local ann = acquire('ann')
+  expect(ann[1]).equals(1)
   expect(acquire('bob')).equals({0, 0, 10000})
   clock.advance(10000)
-  expect(acquire('bob')).equals({1, 2, 10000})
+  local bob = acquire('bob')
+  expect(bob[1]).equals(1)
+  expect(bob[2] > ann[2]).equals(true) -- the fences
 end)
 
 test('an owner that has slept can do no harm: its fence is too low', function()

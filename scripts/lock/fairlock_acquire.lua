@@ -17,7 +17,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1 10000 3000
--- include: shared/args.lua shared/clock.lua shared/expiry.lua lock/shared/mutex.lua lock/shared/fairlock.lua
+-- include: shared/args.lua shared/clock.lua shared/expiry.lua lock/shared/mutex.lua lock/shared/fairlock.lua lock/shared/next_fence.lua
 
 local lock, queue, alive, seq, id = KEYS[1], KEYS[2], KEYS[3], KEYS[4], ARGV[1]
 local ttl, heartbeat = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS)
@@ -25,7 +25,8 @@ local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
   or needs(heartbeat, 'heartbeat must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
-local now = now_ms()
+local micros = now_us()
+local now = math.floor(micros / 1000)
 local owner, fence = holder(lock)
 local queued = redis.call('ZSCORE', queue, id)
 local beat = redis.call('ZSCORE', alive, id)
@@ -50,8 +51,7 @@ if not owner then
     end
   end
   if mine then
-    fence = redis.call('INCR', seq)
-    protect(seq)
+    fence = next_fence(seq, micros)
     drop_dead(queue, alive, now)
     redis.call('ZREM', queue, id)
     redis.call('ZREM', alive, id)
@@ -65,8 +65,7 @@ if heartbeat == 0 then
   return {0, 0, 0, math.max(1, left)}
 end
 if not queued or tonumber(beat or 0) <= now then
-  local ticket = redis.call('INCR', seq)
-  protect(seq)
+  local ticket = next_fence(seq, micros)
   drop_dead(queue, alive, now)
   redis.call('ZADD', queue, int(ticket), id)
 else

@@ -1,8 +1,8 @@
 #!lua
 -- @name leader_campaign
--- @purpose Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token.
+-- @purpose Acquire or renew leadership. Each new term has a higher epoch, which serves as a fencing token.
 -- @key leader (hash) id, epoch and metadata of the leader
--- @key epoch (string) counter of terms, no TTL: it must never decrease
+-- @key epoch (string) the latest epoch, no TTL: it must never decrease
 -- @arg id (string) names the candidate; the leader's own id renews, never shortens
 -- @arg ttl (ms) TTL of the leadership
 -- @arg [meta] (string) metadata of the leader, such as its address
@@ -16,7 +16,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
--- include: shared/args.lua lock/shared/mutex.lua
+-- include: shared/args.lua lock/shared/mutex.lua lock/shared/next_fence.lua
 
 local leader, epoch, id, ttl, meta = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS), ARGV[3]
 local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
@@ -30,9 +30,8 @@ if state[1] then
   redis.call('HSET', leader, 'meta', meta or state[3])
   return {1, tonumber(state[2]), id, lengthen(leader, ttl), meta or state[3]}
 end
-local term = redis.call('INCR', epoch)
+local term = next_fence(epoch, now_us())
 redis.call('HSET', leader, 'id', id, 'epoch', int(term), 'meta', meta or '')
 redis.call('PEXPIRE', leader, int(ttl))
 protect(leader)
-protect(epoch)
 return {1, term, id, ttl, meta or ''}

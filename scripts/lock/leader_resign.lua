@@ -2,7 +2,7 @@
 -- @name leader_resign
 -- @purpose Give up leadership if the caller is the leader.
 -- @key leader (hash) id, epoch and metadata of the leader
--- @key epoch (string) counter of terms
+-- @key epoch (string) the latest epoch
 -- @arg id (string) names the leader
 -- @reply outcome (1=resigned|0=taken|-1=absent) taken: another candidate is the leader; absent: there is no leader
 -- @complexity O(1)

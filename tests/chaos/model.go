@@ -56,8 +56,8 @@ func objects() porcupine.Model {
 		},
 		Init: func() any { return "" },
 		Step: func(state, input, output any) (bool, any) {
-			result, next := input.(operation).apply(state.(string))
 			got := output.(string)
+			result, next := input.(operation).apply(state.(string), got)
 			return got == unknown || got == result, next
 		},
 		DescribeOperation: func(input, output any) string { return fmt.Sprintf("%s -> %s", input, output) },
@@ -65,8 +65,8 @@ func objects() porcupine.Model {
 	}
 }
 
-// apply returns what the operation replies to an object in this state, and the state after it.
-func (op operation) apply(state string) (result, next string) {
+// apply returns what the operation replies to an object in this state, and the state after it. got is the actual reply.
+func (op operation) apply(state, got string) (result, next string) {
 	switch op.name {
 	case "get":
 		return state, state
@@ -89,19 +89,22 @@ func (op operation) apply(state string) (result, next string) {
 	case "move":
 		return "OK", op.value + " " + op.value
 	}
-	return op.applyLock(state)
+	return op.applyLock(state, got)
 }
 
-// applyLock is apply for a lock. Its state is the fence, and the token of the owner if it has one.
-func (op operation) applyLock(state string) (result, next string) {
+// applyLock is apply for a lock. Its state is the fence, and the token of the owner if it has one. A new owner may get any higher
+// fence, so that is taken from the reply, got. Without a reply it is the lowest possible one.
+func (op operation) applyLock(state, got string) (result, next string) {
 	count, owner, _ := strings.Cut(state, " ")
 	fence, _ := strconv.Atoi(count)
+	issued, _ := strconv.Atoi(strings.TrimPrefix(got, "1 "))
 	switch {
 	case op.name == "acquire" && owner == "":
-		fence++
+		fence = max(fence+1, issued)
 		return fmt.Sprint("1 ", fence), fmt.Sprint(fence, " ", op.value)
 	case op.name == "acquire" && owner == op.value: // taken by an attempt whose reply never came
-		return fmt.Sprint("1 ", fence), state
+		fence = max(fence, issued)
+		return fmt.Sprint("1 ", fence), fmt.Sprint(fence, " ", owner)
 	case op.name == "acquire":
 		return "0 0", state
 	case owner == op.value:

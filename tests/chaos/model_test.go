@@ -31,7 +31,8 @@ func TestModel(t *testing.T) {
 		"a script is seen whole":               {pair, []done{{"move", "a", "", "OK", 1, 4}, {"get", "", "", "a", 2, 3}}, false},
 		"a lock has one owner":                 {lock, []done{{"acquire", "a", "", "1 1", 1, 2}, {"acquire", "b", "", "1 2", 3, 4}}, false},
 		"a fence rises":                        {lock, []done{{"acquire", "a", "", "1 1", 1, 2}, {"release", "a", "", "1", 3, 4}, {"acquire", "b", "", "1 1", 5, 6}}, false},
-		"a released lock can be taken":         {lock, []done{{"acquire", "a", "", "1 1", 1, 2}, {"release", "a", "", "1", 3, 4}, {"acquire", "b", "", "1 2", 5, 6}}, true},
+		"also after a jump":                    {lock, []done{{"acquire", "a", "", "1 9", 1, 2}, {"release", "a", "", "1", 3, 4}, {"acquire", "b", "", "1 8", 5, 6}}, false},
+		"a released lock can be taken":         {lock, []done{{"acquire", "a", "", "1 1", 1, 2}, {"release", "a", "", "1", 3, 4}, {"acquire", "b", "", "1 7", 5, 6}}, true},
 		"a lock stays with an owner who waits": {lock, []done{{"acquire", "a", "", unknown, 1, never}, {"acquire", "b", "", "0 0", 3, 4}}, true},
 	} {
 		var history []porcupine.Operation

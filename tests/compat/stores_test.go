@@ -82,6 +82,11 @@ func TestStores(t *testing.T) {
 	for _, f := range fixtures(t) {
 		t.Run(string(f), func(t *testing.T) {
 			want, dir := parseFacts(readFile(t, f.file(".txt"))), f.extract(t)
+			for name, value := range promises(t, "stores", []string{"corrections"}) {
+				if _, recorded := want[name]; recorded {
+					want[name] = value
+				}
+			}
 			run(t, ".", bin, "check", dir)
 			p, c := f.open(t, bin, dir, time.Hour)
 			c.Do("SET upgraded yes")

@@ -69,7 +69,7 @@ func TestInstall(t *testing.T) {
 	}
 	example := func(language string) string { return blocks(t, "../../docs/build/clients.md", language)[0] }
 	check := func(t *testing.T, output string) {
-		if !strings.Contains(output, "fence 1\n1 ann 1500") {
+		if !strings.Contains(maskFences(output), "fence N\n1 ann 1500") {
 			t.Error(output)
 		}
 	}

@@ -71,7 +71,7 @@ func TestPythonCluster(t *testing.T) {
 	client := `__import__("redis.cluster").cluster.RedisCluster.from_url("redis://` + cluster.Addrs[1] + `")`
 	got := command(t, ".", env, python, "-c", strings.Replace(example, "redis.Redis()", client, 1))
 	// In between, redis-py 4 tells of an error after which the board is made.
-	if !strings.HasPrefix(got, "True 2\nonly one at a time, fence 1\n") || !strings.HasSuffix(got, "\n1 ann 1500.0\n") {
+	if !strings.HasPrefix(maskFences(got), "True 2\nonly one at a time, fence N\n") || !strings.HasSuffix(got, "\n1 ann 1500.0\n") {
 		t.Error(got)
 	}
 }

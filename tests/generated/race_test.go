@@ -35,6 +35,8 @@ func TestRace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rdb := redis.NewClient(&redis.Options{Addr: start(t)})
 			defer rdb.Close()
+			const first = 8_000_000_000_000_000 // ahead of the clock, so that fences count
+			rdb.Set(t.Context(), "lock:{race}:fence", first, 0)
 			env := []string{"REDIS_URL=redis://" + rdb.Options().Addr, "WORKERS=" + strconv.Itoa(raceWorkers), path}
 			var processes sync.WaitGroup
 			processes.Go(func() { command(t, ts, env, "node", inPackage) })
@@ -54,7 +56,7 @@ func TestRace(t *testing.T) {
 			}
 			fences := rdb.LRange(t.Context(), "fences", 0, -1).Val()
 			for i, fence := range fences {
-				if fence != strconv.Itoa(i+1) {
+				if fence != strconv.Itoa(first+i+1) {
 					t.Errorf("fence %s came as number %d", fence, i+1)
 					break
 				}

@@ -22,6 +22,11 @@ func servers() map[string]func(t *testing.T) string {
 	}
 }
 
+// maskFences replaces the fences in an example's output, which are times in microseconds.
+func maskFences(output string) string {
+	return regexp.MustCompile(`fence \d{16}\b`).ReplaceAllString(output, "fence N")
+}
+
 // blocks returns the fenced blocks of a language in a file.
 func blocks(t *testing.T, file, language string) (list []string) {
 	t.Helper()
@@ -111,7 +116,7 @@ func TestReadme(t *testing.T) {
 			dir, env := exampleSetup(t, language)
 			got := runExample(t, dir, env, language, blocks(t, "../../docs/build/clients.md", language)[0])
 			got = strings.NewReplacer("True", "true", "1500.0", "1500", " <nil>", "").Replace(got)
-			if want := "true 2\nonly one at a time, fence 1\n1 ann 1500\n"; got != want {
+			if want := "true 2\nonly one at a time, fence N\n1 ann 1500\n"; maskFences(got) != want {
 				t.Errorf("got\n%s, want\n%s", got, want)
 			}
 		})
@@ -147,7 +152,7 @@ func TestPatternGuides(t *testing.T) {
 						for _, m := range comment.FindAllStringSubmatch(example[1], -1) {
 							want += m[1]
 						}
-						if got := runExampleOn(t, addr, dir, env, language, connect+example[1]); got != want {
+						if got := runExampleOn(t, addr, dir, env, language, connect+example[1]); maskFences(got) != maskFences(want) {
 							t.Errorf("%sprints %q, want %q", example[1], got, want)
 						}
 					}

@@ -26,16 +26,17 @@ func TestLibraryVersions(t *testing.T) {
 			"callback = function() return '" + version + "' end}\n" + more
 	}
 	const outdated = "redis.register_function('lock_acquire', function() return redis.error_reply('OLD') end)"
+	const first, second = "m.cycle => 8000000000000001", "\nm.cycle => 8000000000000002"
 	for _, name := range []string{"go", "ts", "python", "asyncio"} {
 		t.Run(name, func(t *testing.T) {
 			run := startRunner(t, name, redistest.Start(t))
 			for title, c := range map[string]struct{ source, rule, steps, want string }{
-				"a call upgrades":              {only(older, outdated), "", "m.cycle => 1", scripts.Version},
+				"a call upgrades":              {only(older, outdated), "", first, scripts.Version},
 				"load upgrades":                {complete(older), "", "app.load", scripts.Version},
-				"a newer one stays":            {complete(newer), "", "m.cycle => 1\napp.load", newer},
+				"a newer one stays":            {complete(newer), "", first + "\napp.load", newer},
 				"it stays without a function":  {only(newer, ""), "", `m.cycle => {"error": "~Function not found"}`, newer},
-				"a user may not load":          {complete(older), "-function", "m.cycle => 1\nm.cycle => 2", older},
-				"a user may only write":        {complete(older), "-function -fcall_ro", "m.cycle => 1\nm.cycle => 2", older},
+				"a user may not load":          {complete(older), "-function", first + second, older},
+				"a user may only write":        {complete(older), "-function -fcall_ro", first + second, older},
 				"a user may only load, older":  {complete(older), "-fcall -fcall_ro", "app.load", scripts.Version},
 				"a user may only load, newer":  {complete(newer), "-fcall -fcall_ro", "app.load", newer},
 				"an unversioned one is loaded": {"#!lua name=lock\nredis.register_function('f', function() end)", "", "m.cycle", scripts.Version},
@@ -48,6 +49,7 @@ func TestLibraryVersions(t *testing.T) {
 					defer rdb.Close()
 					p := &play{t: t, rdb: rdb, runners: []runner{run}, kinds: map[string]string{}, results: map[string]any{"server": addr}}
 					p.must("FUNCTION", "LOAD", "REPLACE", c.source)
+					p.must("SET", "lock:{m}:fence", "8000000000000000") // ahead of the clock, so that fences count
 					p.must(anys(strings.Fields("ACL SETUSER default " + c.rule))...)
 					p.step(`app = connect {"address": "$server"}`)
 					for step := range strings.SplitSeq("m = app.mutex {\"name\": \"m\"}\n"+c.steps, "\n") {

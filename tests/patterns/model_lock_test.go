@@ -40,13 +40,13 @@ func TestModelMutex(t *testing.T) {
 				}
 				if v[0] == int64(1) {
 					if fresh := !mine || v[1] != fence; fresh {
-						if v[1] != fence+1 {
-							m.t.Fatalf("fence %v after %d", v[1], fence)
+						if n := v[1].(int64); n < max(fence+1, m.before) || n > max(fence+1, now) {
+							m.t.Fatalf("fence %v after %d, between %d and %d", v[1], fence, m.before, now)
 						}
 						if sure && mine && !gone {
 							m.t.Fatalf("a new fence for the holder %v at %d", held, now/1000)
 						}
-						fence++
+						fence = v[1].(int64)
 					} else if sure && gone {
 						m.t.Fatalf("the old fence for a new acquisition")
 					}

@@ -16,7 +16,7 @@ import (
 // 1: a hundred ask at once, one gets the lock.
 func TestRegression01OneLock(t *testing.T) {
 	each(t, func(t *testing.T, c *caller) {
-		var held atomic.Int64
+		var held, fence atomic.Int64
 		var wg sync.WaitGroup
 		for i := range 100 {
 			wg.Go(func() {
@@ -25,11 +25,12 @@ func TestRegression01OneLock(t *testing.T) {
 					t.Error(err)
 				} else if v.([]any)[0] == int64(1) {
 					held.Add(1)
+					fence.Store(v.([]any)[1].(int64))
 				}
 			})
 		}
 		wg.Wait()
-		if held.Load() != 1 || c.rdb.Get(ctx, "fence:{a}").Val() != "1" {
+		if held.Load() != 1 || c.rdb.Get(ctx, "fence:{a}").Val() != fmt.Sprint(fence.Load()) {
 			t.Fatalf("%d got the lock, fence %s", held.Load(), c.rdb.Get(ctx, "fence:{a}").Val())
 		}
 	})
@@ -82,15 +83,15 @@ func TestRegression03ExtendAfterExpiry(t *testing.T) {
 func TestRegression04LostReply(t *testing.T) {
 	each(t, func(t *testing.T, c *caller) {
 		k := keys("lock:{a}", "fence:{a}")
-		c.call("lock_acquire", k, "me", 60000)
+		first := c.ints("lock_acquire", k, "me", 60000)
 		v := c.ints("lock_acquire", k, "me", 60000)
-		if v[0] != 1 || v[1] != 1 {
+		if v[0] != 1 || v[1] == 0 || v[1] != first[1] {
 			t.Fatalf("the same token again: %v, want the lock with the same fence", v)
 		}
 		c.want("1", "lock_release", k[:1], "me")
 		f := keys("f:{a}", "f:{a}:q", "f:{a}:a", "f:{a}:s")
-		c.want("[1 1 0 0]", "fairlock_acquire", f, "me", 60000, 1000)
-		c.want("[1 1 0 0]", "fairlock_acquire", f, "me", 60000, 1000)
+		first = c.ints("fairlock_acquire", f, "me", 60000, 1000)
+		c.want(fmt.Sprintf("[1 %d 0 0]", first[1]), "fairlock_acquire", f, "me", 60000, 1000)
 		s := keys("sem:{a}")
 		c.want("[1 1 0]", "sem_acquire", s, "me", 1, 1, 60000)
 		c.want("[1 1 0]", "sem_acquire", s, "me", 1, 1, 60000)
@@ -147,7 +148,8 @@ func TestRegression07ShortLease(t *testing.T) {
 func TestRegression08FairQueue(t *testing.T) {
 	each(t, func(t *testing.T, c *caller) {
 		f := keys("f:{a}", "f:{a}:q", "f:{a}:a", "f:{a}:s")
-		c.want("[1 1 0 0]", "fairlock_acquire", f, "holder", 60000, 1000)
+		c.rdb.Set(ctx, f[3], aheadOfTheClock, 0)
+		c.want(fmt.Sprintf("[1 %d 0 0]", aheadOfTheClock+1), "fairlock_acquire", f, "holder", 60000, 1000)
 		position := func(id string, heartbeat int) int64 {
 			v := c.ints("fairlock_acquire", f, id, 60000, heartbeat)
 			if v[0] == 1 {

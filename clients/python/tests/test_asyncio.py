@@ -55,7 +55,9 @@ async def test_one_holds_a_lock_and_fences_grow(evald):
             inside.remove(i)
 
     await together(8, work)
-    assert fences == [1, 2, 3, 4, 5, 6, 7, 8]
+    assert len(fences) == 8
+    assert fences[0] > 0
+    assert fences == sorted(set(fences))
     lock = await mutex.acquire()
     assert await mutex.try_acquire() is None
     with pytest.raises(TakenError):

@@ -54,7 +54,8 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
         await new Promise((resolve) => setTimeout(resolve, 5));
         inside--;
       })));
-      assert.deepEqual(fences, [1, 2, 3, 4, 5, 6, 7, 8]);
+      assert.equal(fences.length, 8);
+      assert.ok(fences.every((fence, i) => Number.isSafeInteger(fence) && fence > (fences[i - 1] ?? 0)), String(fences));
       const lock = await mutex.tryAcquire();
       assert.equal(await mutex.tryAcquire(), null);
       await assert.rejects(mutex.acquire({ timeout: 20 }), TakenError);

@@ -61,7 +61,7 @@ func (j *Job) print(plan *recovery.Plan) {
 		fmt.Fprintf(j.Out, "  users, libraries and parameters: catalog version %d from %s\n", c.Catalog, c.Name)
 	}
 	if rewinds {
-		fmt.Fprintln(j.Out, "Lock fences issued by missing writes will be issued again: raise them before clients connect.")
+		fmt.Fprintln(j.Out, "Locks taken by missing writes are forgotten: stop their holders, or wait for their TTLs, before clients connect.")
 	}
 	if !j.Until.IsZero() && j.Addr != "" {
 		fmt.Fprintln(j.Out, "--until applies only to the rebuilt shards: the running ones keep their later writes.")

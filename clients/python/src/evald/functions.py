@@ -767,7 +767,7 @@ class LockAcquire(NamedTuple):
     held: bool
     """false: another owner holds it"""
     fence: int
-    """0 = not held, or no fence key"""
+    """above all earlier ones, at least the time in microseconds; 0 = not held, or no fence key"""
     ttl: int
     """ms: of the lock, also if another owner holds it; -1 = a key without TTL, which is never taken over"""
 
@@ -1037,7 +1037,7 @@ class Lock:
         return _watch(self._redis, _read_latch_wait, "latch_wait", [_text(latch)], [])
 
     def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: float | timedelta, meta: str | None = None) -> LeaderCampaign:
-        """Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token."""
+        """Acquire or renew leadership. Each new term has a higher epoch, which serves as a fencing token."""
         return _read_leader_campaign(self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
     def leader_resign(self, *, leader: str, epoch: str, id: str) -> Literal["resigned", "taken", "absent"]:
@@ -3603,6 +3603,11 @@ end
 
 -- The server's clock, read once per call: a client's clock is not to be trusted.
 
+local function now_us()
+  local t = redis.call('TIME')
+  return t[1] * 1000000 + t[2]
+end
+
 local function now_ms()
   local t = redis.call('TIME')
   return t[1] * 1000 + math.floor(t[2] / 1000)
@@ -3636,6 +3641,26 @@ local function holder(lock)
     local fence, id = string.match(value, '^(%d+):(.*)$')
     return id or value, tonumber(fence) or 0
   end
+end
+
+-- The issuing side of fencing.
+
+-- next_fence advances a counter to a new fence: the time in microseconds, or the next number if that is higher. The counter keeps
+-- fences rising when the clock is set back. The clock does so when the counter is restored or lost, because an acquisition takes longer
+-- than a microsecond. Call it before other writes: it fails on a key of another type.
+local function next_fence(counter, now)
+  local fence = redis.call('INCR', counter)
+  if fence < now then
+    fence = now
+    redis.call('SET', counter, int(fence), 'KEEPTTL')
+  end
+  protect(counter)
+  return fence
+end
+
+-- held_fence returns the fence of a mutex's holder, or a new one if the counter was lost.
+local function held_fence(counter)
+  return tonumber(redis.call('GET', counter)) or next_fence(counter, now_us())
 end
 
 -- The resource's side of fencing.
@@ -3851,7 +3876,8 @@ local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
   or needs(heartbeat, 'heartbeat must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
-local now = now_ms()
+local micros = now_us()
+local now = math.floor(micros / 1000)
 local owner, fence = holder(lock)
 local queued = redis.call('ZSCORE', queue, id)
 local beat = redis.call('ZSCORE', alive, id)
@@ -3876,8 +3902,7 @@ if not owner then
     end
   end
   if mine then
-    fence = redis.call('INCR', seq)
-    protect(seq)
+    fence = next_fence(seq, micros)
     drop_dead(queue, alive, now)
     redis.call('ZREM', queue, id)
     redis.call('ZREM', alive, id)
@@ -3891,8 +3916,7 @@ if heartbeat == 0 then
   return {0, 0, 0, math.max(1, left)}
 end
 if not queued or tonumber(beat or 0) <= now then
-  local ticket = redis.call('INCR', seq)
-  protect(seq)
+  local ticket = next_fence(seq, micros)
   drop_dead(queue, alive, now)
   redis.call('ZADD', queue, int(ticket), id)
 else
@@ -4129,9 +4153,9 @@ end),
 }
 
 -- @name leader_campaign
--- @purpose Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token.
+-- @purpose Acquire or renew leadership. Each new term has a higher epoch, which serves as a fencing token.
 -- @key leader (hash) id, epoch and metadata of the leader
--- @key epoch (string) counter of terms, no TTL: it must never decrease
+-- @key epoch (string) the latest epoch, no TTL: it must never decrease
 -- @arg id (string) names the candidate; the leader's own id renews, never shortens
 -- @arg ttl (ms) TTL of the leadership
 -- @arg [meta] (string) metadata of the leader, such as its address
@@ -4147,7 +4171,7 @@ end),
 -- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
 redis.register_function{
   function_name = 'leader_campaign',
-  description = \"Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token.\",
+  description = \"Acquire or renew leadership. Each new term has a higher epoch, which serves as a fencing token.\",
   flags = {},
   callback = part('leader_campaign', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL leader_campaign 2 leader epoch id ttl [meta]') end
@@ -4164,11 +4188,10 @@ if state[1] then
   redis.call('HSET', leader, 'meta', meta or state[3])
   return {1, tonumber(state[2]), id, lengthen(leader, ttl), meta or state[3]}
 end
-local term = redis.call('INCR', epoch)
+local term = next_fence(epoch, now_us())
 redis.call('HSET', leader, 'id', id, 'epoch', int(term), 'meta', meta or '')
 redis.call('PEXPIRE', leader, int(ttl))
 protect(leader)
-protect(epoch)
 return {1, term, id, ttl, meta or ''}
 end),
 }
@@ -4176,7 +4199,7 @@ end),
 -- @name leader_resign
 -- @purpose Give up leadership if the caller is the leader.
 -- @key leader (hash) id, epoch and metadata of the leader
--- @key epoch (string) counter of terms
+-- @key epoch (string) the latest epoch
 -- @arg id (string) names the leader
 -- @reply outcome (1=resigned|0=taken|-1=absent) taken: another candidate is the leader; absent: there is no leader
 -- @complexity O(1)
@@ -4206,11 +4229,11 @@ end),
 -- @name lock_acquire
 -- @purpose Acquire a mutex, or renew it if the same token already holds it.
 -- @key lock (string) holds the owner's token
--- @key [fence] (string) counter of acquisitions, no TTL: it must never decrease
+-- @key [fence] (string) the latest fence, no TTL: it must never decrease
 -- @arg token (string) names the owner: at least 128 random bits, made by the client
 -- @arg ttl (ms) TTL of the lock, 1 to 315360000000
 -- @reply held (bool) false: another owner holds it
--- @reply fence (integer) 0 = not held, or no fence key
+-- @reply fence (integer) above all earlier ones, at least the time in microseconds; 0 = not held, or no fence key
 -- @reply ttl (ms) of the lock, also if another owner holds it; -1 = a key without TTL, which is never taken over
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
@@ -4230,16 +4253,15 @@ if bad then return bad end
 
 local owner = redis.call('GET', lock)
 if owner == token then
-  local current = fence and tonumber(redis.call('GET', fence)) or 0
+  local current = fence and held_fence(fence) or 0
   return {1, current, lengthen(lock, ttl)}
 end
 if owner then
   return {0, 0, redis.call('PTTL', lock)}
 end
-local number = fence and redis.call('INCR', fence) or 0 -- before SET: it fails on a key of another type
+local number = fence and next_fence(fence, now_us()) or 0
 redis.call('SET', lock, token, 'PX', int(ttl))
 protect(lock)
-protect(fence)
 return {1, number, ttl}
 end),
 }
@@ -4365,7 +4387,7 @@ end),
 -- @name lock_force
 -- @purpose Acquire a mutex even if another owner holds it. Only the fencing token stops the previous owner's writes.
 -- @key lock (string) the lock
--- @key fence (string) counter of acquisitions, no TTL
+-- @key fence (string) the latest fence, no TTL
 -- @key [channel] (channel) receives the lock's name
 -- @arg token (string) names the new owner
 -- @arg ttl (ms) TTL of the lock
@@ -4389,14 +4411,13 @@ if bad then return bad end
 
 local owner = redis.call('GET', lock)
 if owner == token then
-  local current = tonumber(redis.call('GET', fence)) or 0
+  local current = held_fence(fence)
   lengthen(lock, ttl)
   return {current, ''}
 end
-local number = redis.call('INCR', fence)
+local number = next_fence(fence, now_us())
 redis.call('SET', lock, token, 'PX', int(ttl))
 protect(lock)
-protect(fence)
 wake(KEYS[3], lock)
 return {number, owner or ''}
 end),
