@@ -20,17 +20,22 @@ func (a *App) backupCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "backup",
 		Usage: "back up a running server",
-		Description: "A backup is a complete data directory. It uses hard links where the file system supports them.\n" +
+		Description: "A backup is a complete data directory, with every write that was acknowledged before it began.\n" +
+			"It uses hard links where the file system supports them.\n" +
 			"With --to DIR/{time}, --keep N removes all but the N newest timestamped backups.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.StringFlag{Name: "to", Usage: "new directory for the backup; {time} expands to a timestamp", Required: true},
 			&cli.IntFlag{Name: "keep", Usage: "keep only the `N` newest backups in the parent directory (0: all)"},
 			&cli.BoolFlag{Name: "partial", Usage: "leave out the shards that are down, and name their slots"},
+			&cli.BoolFlag{Name: "allow-stale", Usage: "copy what a Raft node has, even without a majority; acknowledged writes may be missing"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
 				return err
+			}
+			if c.Bool("allow-stale") && (c.Bool("partial") || c.Int("keep") > 0) { // it must not displace a complete backup
+				return errors.New("backup: --allow-stale cannot be combined with --partial or --keep")
 			}
 			to, err := filepath.Abs(expandTime(c.String("to"), time.Now()))
 			if err != nil {
@@ -48,6 +53,8 @@ func (a *App) backupCommand() *cli.Command {
 			args := []string{"BACKUP", to}
 			if c.Bool("partial") {
 				args = append(args, "PARTIAL")
+			} else if c.Bool("allow-stale") {
+				args = append(args, "STALE")
 			}
 			status, err := conn.Do(args...)
 			if err != nil {

@@ -4,9 +4,13 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
+
+// ErrMayBeStale is why a node refuses a backup or a snapshot of its data.
+var ErrMayBeStale = errors.New("this node may lack acknowledged writes: it cannot confirm its data with a leader and a majority")
 
 // A View is what a node knows of its cluster at one moment. It is never changed: a new one takes its place.
 type View struct {

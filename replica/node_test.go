@@ -469,6 +469,7 @@ type memoryTables struct {
 	members     []byte
 	rows        map[string]string
 	loaded      map[string]string // what Load has seen
+	delay       atomic.Int64      // ns that an entry takes
 }
 
 func (t *memoryTables) Applied() (index, term uint64) {
@@ -480,6 +481,7 @@ func (t *memoryTables) Applied() (index, term uint64) {
 func (t *memoryTables) Members() []byte { return t.members }
 
 func (t *memoryTables) Apply(index, term uint64, batch, members []byte) {
+	time.Sleep(testwait.Virtual(time.Duration(t.delay.Load())))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if index <= t.index {
@@ -504,6 +506,19 @@ func (t *memoryTables) Load(*engine.Keyspace, func(int, int) error) (index uint6
 func (t *memoryTables) Set(key, value []byte)       { t.rows[string(key)] = string(value) }
 func (t *memoryTables) Delete(key []byte)           { delete(t.rows, string(key)) }
 func (t *memoryTables) DeleteRange(from, to []byte) { panic("no test deletes ranges") }
+
+// ReadApplied scans a copy of all rows, in any order.
+func (t *memoryTables) ReadApplied(read func(engine.RowScanner) error) error {
+	t.mu.Lock()
+	rows := maps.Clone(t.rows)
+	t.mu.Unlock()
+	return read(func(_, _ []byte, f func(key, value []byte) error) (err error) {
+		for key, value := range rows {
+			err = errors.Join(err, f([]byte(key), []byte(value)))
+		}
+		return err
+	})
+}
 
 func (*memoryTables) Persist(uint64) bool          { return true }
 func (*memoryTables) SaveCopy(string, int) error   { return nil }

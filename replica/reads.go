@@ -41,6 +41,9 @@ type ask struct {
 	until int64  // tick at which nobody waits for the answer any more
 	index uint64 // the answer, 0: none yet
 	ready func(ok bool)
+
+	ofTables bool   // it asks about the tables, which do not depend on the server's loop
+	commit   uint64 // this node's commit index at the last tick
 }
 
 // ask begins a round.
@@ -136,6 +139,13 @@ func (c *core) readIndex(now int64, ready func(ok bool)) {
 	c.reads.asks = append(c.reads.asks, ask{round: c.ask(), began: now, until: c.ticks + 2*c.timing.ticks(), ready: ready})
 }
 
+// readIndexOfTables is readIndex for the tables. It does not give up while this node is catching up with the leader's answer,
+// or only waits for its own disk.
+func (c *core) readIndexOfTables(now int64, ready func(ok bool)) {
+	c.readIndex(now, ready)
+	c.reads.asks[len(c.reads.asks)-1].ofTables = true
+}
+
 // askAgain repeats the open questions for a new leader, in one round. The former one drops them when it steps down.
 func (c *core) askAgain() {
 	var round uint64
@@ -152,13 +162,21 @@ func (c *core) askAgain() {
 // setLastApplied says that the server's keyspace has all entries up to index.
 func (c *core) setLastApplied(index uint64) { c.lead.lastApplied = index }
 
-// answered reports whether the server's keyspace has what a was about.
+// answered reports whether the server's keyspace, or the tables, have what a was about.
 func (c *core) answered(a *ask) bool {
+	if a.ofTables {
+		return a.index != 0 && a.index <= c.applied
+	}
 	return a.index != 0 && (a.index <= c.lead.lastApplied || c.leads())
 }
 
 // expireReads gives up questions that nobody has answered: messages can be lost.
 func (c *core) expireReads() {
+	for i := range c.reads.asks {
+		if a := &c.reads.asks[i]; a.ofTables && a.index != 0 && (c.commit > a.commit || c.commit >= a.index) {
+			a.commit, a.until = c.commit, c.ticks+2*c.timing.ticks()
+		}
+	}
 	c.endAsks(func(a *ask) bool { return a.until <= c.ticks }, false)
 }
 

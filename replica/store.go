@@ -243,66 +243,6 @@ func (s *Store) sync(hurries bool) error {
 	return nil
 }
 
-// SaveCopy makes a copy of the store. Any goroutine may call it.
-func (s *Store) SaveCopy(dir string, keep int) error {
-	if err := s.settle(); err != nil {
-		return err
-	}
-	return s.n.tables.SaveCopy(dir, keep)
-}
-
-// Checkpoint makes dir a copy of the store. Any goroutine may call it.
-func (s *Store) Checkpoint(dir string) error {
-	if err := s.settle(); err != nil {
-		return err
-	}
-	if t, ok := s.n.tables.(directoryTables); ok {
-		if err := t.CheckBackup(dir); err != nil {
-			return err
-		}
-	}
-	return s.n.tables.Checkpoint(dir)
-}
-
-// FlushAhead is persistence.Tables.FlushAhead.
-func (s *Store) FlushAhead() (flush func()) {
-	if tables, ok := s.n.tables.(interface{ FlushAhead() func() }); ok {
-		return tables.FlushAhead()
-	}
-	return nil
-}
-
-// ReadCommitted calls read with a snapshot of the rows that has every turn handed over so far. Any goroutine may call it.
-func (s *Store) ReadCommitted(read func(engine.RowScanner) error) error {
-	if err := s.settle(); err != nil {
-		return err
-	}
-	tables, ok := s.n.tables.(interface {
-		ReadApplied(func(engine.RowScanner) error) error
-	})
-	if !ok {
-		return errors.ErrUnsupported
-	}
-	return tables.ReadApplied(read)
-}
-
-// settle returns when the tables have every turn handed over.
-func (s *Store) settle() error {
-	if err := s.Sync(); err != nil {
-		return err
-	}
-	n := s.n
-	n.taker.more.Signal()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for last := n.core.lead.lastApplied; n.core.applied < last; n.changed.Wait() {
-		if n.Err() != nil {
-			return n.Err()
-		}
-	}
-	return nil
-}
-
 // SlowestCommit returns how long the longest commit since its last call has taken.
 func (s *Store) SlowestCommit() time.Duration {
 	s.n.mu.Lock()

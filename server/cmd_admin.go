@@ -1,9 +1,12 @@
 package server
 
 import (
+	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/internal/help"
 )
@@ -17,8 +20,9 @@ func (s *Server) administration() []command.Spec {
 		s.debugging.spec(),
 		{Name: "backup", Arity: -2, Since: "extension", Do: s.backup,
 			Flags:  admin | command.NoAsyncLoading | command.NoMulti | command.Internal | command.NodeLocal,
-			Syntax: "directory [PARTIAL]",
-			Summary: "Writes a checkpoint of the store to a new data directory. " +
+			Syntax: "directory [PARTIAL | STALE]",
+			Summary: "Writes a checkpoint with every acknowledged write to a new data directory. " +
+				"PARTIAL leaves out the shards that are down. STALE copies what a Raft node has, even without a majority. " +
 				"Unlike BACKUP in Redis 8.10, it has no subcommands: BACKUP STATUS writes to the directory STATUS.",
 			Complexity: "O(N) where N is the number of files of the store"},
 		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
@@ -109,15 +113,23 @@ func timeCmd(x *command.Ctx) error {
 	return nil
 }
 
+// A staleStore is a ClusterStore that can make a checkpoint without asking the other nodes whether it is current.
+type staleStore interface {
+	CheckpointStale(dir string) error
+}
+
+const errStaleShards command.Error = "ERR a stale backup is not possible with shards: " +
+	"use evald backup --partial, or stop this machine and pass its directory to evald restore"
+
 // backup copies the store into a new directory on the server's machine. A relative path lies in the data
 // directory. Clients on other machines must give a relative path.
-// BACKUP directory [PARTIAL]
+// BACKUP directory [PARTIAL | STALE]
 func (s *Server) backup(x *command.Ctx) error {
 	dir := string(x.Args[1])
 	c, ok := x.Client.(*conn)
-	partial := len(x.Args) == 3 && x.Is(2, "partial")
+	partial, stale := len(x.Args) == 3 && x.Is(2, "partial"), len(x.Args) == 3 && x.Is(2, "stale")
 	switch {
-	case len(x.Args) > 2 && !partial:
+	case len(x.Args) > 2 && !partial && !stale:
 		return command.Error("ERR wrong number of arguments for 'backup' command")
 	case s.store == nil:
 		return command.Error("ERR persistence is disabled: appendonly is no")
@@ -132,20 +144,27 @@ func (s *Server) backup(x *command.Ctx) error {
 		dir = filepath.Join(s.config.Dir, dir)
 	}
 	s.slowDisk.beforeFreeze()
-	if s.shards.Enabled() {
-		if all, err := s.shards.BackUp(x, dir, partial); all {
-			return err
+	if s.shards.Enabled() && s.shards.BacksUpAll() {
+		if stale {
+			return errStaleShards
 		}
+		return s.shards.BackUp(x, dir, partial)
 	}
-	reply := []byte("+OK\r\n")
+	checkpoint, reply := s.store.Checkpoint, []byte("+OK\r\n")
+	if node, inCluster := s.store.(staleStore); stale && inCluster {
+		checkpoint, reply = node.CheckpointStale, []byte("+STALE backup, which may lack acknowledged writes\r\n")
+	}
 	if ok && c.Replies.Silent() {
 		reply = nil
 	}
 	return s.waits.later(x, func(done func([]byte, error)) {
 		s.ks.End()
-		s.freezer.checkpoint(s.store, dir, func(err error) {
+		s.freezer.checkpoint(checkpoint, dir, func(err error) {
 			if reply == nil {
 				err = nil
+			} else if errors.Is(err, cluster.ErrMayBeStale) {
+				err = fmt.Errorf("%w. Try again or on another node. To rescue this node's data, "+
+					"use evald backup --allow-stale (BACKUP directory STALE)", err)
 			}
 			done(reply, err)
 		})

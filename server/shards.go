@@ -155,7 +155,7 @@ func (h *shardHost) Commit() {
 }
 
 func (h *shardHost) Checkpoint(dir string, done func(error)) {
-	h.freezer.checkpoint(h.store, dir, done)
+	h.freezer.checkpoint(h.store.Checkpoint, dir, done)
 }
 
 func (h *shardHost) View() *cluster.View                  { return h.member.view }

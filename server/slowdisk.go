@@ -46,14 +46,14 @@ func (f *freezer) holdsTurn() bool { return f.active() && f.ks.TurnBytes() > 0 }
 // wait blocks the loop until no goroutine needs the rows any more.
 func (f *freezer) wait() { f.pending.Wait() }
 
-// checkpoint copies the store to dir, with exactly the units that have ended. It calls done on another goroutine.
-func (f *freezer) checkpoint(store Store, dir string, done func(error)) {
+// checkpoint has write copy the store to dir, with exactly the units that have ended. It calls done on another goroutine.
+func (f *freezer) checkpoint(write func(dir string) error, dir string, done func(error)) {
 	thaw := f.freeze()
 	go func() {
 		f.copying.Lock()
 		defer f.copying.Unlock()
 		defer thaw()
-		done(store.Checkpoint(dir))
+		done(write(dir))
 	}()
 }
 

@@ -3,6 +3,7 @@ package recovery
 // The drills without shards.
 
 import (
+	"path/filepath"
 	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -24,12 +25,15 @@ func (d drill) crash() {
 
 func (d drill) restore() {
 	s, addr := d.server()
+	d.fence(addr)
 	backup := d.backup(addr)
+	lost := d.fence(addr)
 	d.await("OK", addr, "FLUSHALL")
 	d.lose(s.Cluster, 0)
 	d.evald("restored", "restore", "--from", backup, "--dir", s.Dir(0))
 	s.Start(d, 0)
 	d.holds(addr, "1111")
+	d.fencesPass(addr, lost)
 }
 
 // mixed gives one server's backup, directory and archive to the planner.
@@ -44,6 +48,7 @@ func (d drill) mixed() {
 	d.fill(addr, "2")
 	between := time.Now().Format(time.RFC3339Nano)
 	d.fill(addr, "3")
+	lost := d.fence(addr)
 	call(addr, "SHUTDOWN")
 	<-s.Nodes[0].Done
 	old := d.lose(s.Cluster, 0)
@@ -59,6 +64,7 @@ func (d drill) mixed() {
 	run("all keys from "+archive+";.*recovered 8 keys", "--from", archive, "--until", between, "--yes")
 	s.Start(d, 0)
 	d.holds(addr, "2222")
+	d.fencesPass(addr, lost)
 }
 
 func (d drill) minority() {
@@ -79,6 +85,41 @@ func (d drill) minority() {
 	d.evald("", "cluster", "failover", "--addr", c.Addrs[0], c.Addrs[2])
 	d.status("", c.Addrs[2])
 	d.holds(c.Addrs[2], "1111")
+}
+
+// stale backs up a follower that has missed writes: alone, and as soon as the others are back.
+func (d drill) stale() {
+	c := proctest.StartCluster(d, d.bin, 3)
+	d.fill(c.Addrs[0], "1")
+	c.AwaitWhole(d)
+	leader := c.Leader(d)
+	lone, other := (leader+1)%3, (leader+2)%3
+	d.backup(c.Addrs[lone]) // which proves that it has these writes
+	call(c.Addrs[lone], "SHUTDOWN")
+	<-c.Nodes[lone].Done
+	d.fill(c.Addrs[leader], "2")
+	lost := d.fence(c.Addrs[leader])
+	c.Nodes[leader].Kill()
+	c.Nodes[other].Kill()
+	c.Start(d, lone)
+	d.await(`\nloading:0`, c.Addrs[lone], "INFO", "persistence")
+
+	rescued := filepath.Join(d.TempDir(), "rescued")
+	args := []string{"backup", "--addr", c.Addrs[lone], "--to", rescued}
+	d.evald("!may lack acknowledged writes.*--allow-stale", args...)
+	d.evald("!cannot be combined", append(args, "--allow-stale", "--keep", "1")...)
+	d.evald("STALE backup", append(args, "--allow-stale")...)
+
+	c.Start(d, other)
+	whole := filepath.Join(d.TempDir(), "whole")
+	proctest.Eventually(d, func() error { return d.try("", "", "backup", "--addr", c.Addrs[lone], "--to", whole) })
+	for backup, values := range map[string]string{rescued: "1111", whole: "2222"} {
+		dir := filepath.Join(d.TempDir(), "data")
+		d.evald("restored", "restore", "--from", backup, "--dir", dir)
+		addr := proctest.StartNode(d, d.bin, "--dir", dir).Addr
+		d.holds(addr, values)
+		d.fencesPass(addr, lost)
+	}
 }
 
 func (d drill) majority() {

@@ -3,6 +3,7 @@ package recovery
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"os"
@@ -25,6 +26,7 @@ var rows = map[string]map[string]func(drill){
 	"a minority of nodes is lost":                                    {"minority": drill.minority},
 	"data was deleted by mistake, or a single server's disk is lost": {"restore": drill.restore, "mixed": drill.mixed},
 	"a majority of nodes is lost for good":                           {"majority": drill.majority},
+	"a node has no majority, and you need its data while it runs":    {"stale": drill.stale},
 	"all machines of a sharded cluster are lost":                     {"restore-shards": drill.restoreShards},
 	"a shard is down, and you need a backup or an export":            {"partial": drill.partial},
 	"the machine of shard 0 is lost or wiped": {"first": drill.firstWiped, "first-password": drill.firstPassword,
@@ -78,7 +80,7 @@ func TestDrills(t *testing.T) {
 // TestSimulateLoss checks.
 func TestDrillsWithRestore(t *testing.T) {
 	testtier.Slow(t)
-	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "target-lagged")
+	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "stale", "target-lagged")
 }
 
 func runDrills(t *testing.T, withRestore bool, except ...string) {
@@ -224,6 +226,24 @@ func (d drill) holds(addr, values string) {
 		if got := call(addr, "EVAL", read, "2", key, "{"+key+"}big"); got != values[i:i+1] {
 			d.Fatalf("key %s is %s, want %c", key, got, values[i])
 		}
+	}
+}
+
+// fence takes a lock from its holder, and returns the new fence.
+func (d drill) fence(addr string) (fence int64) {
+	d.Helper()
+	proctest.Eventually(d, func() (err error) {
+		_, err = fmt.Sscanf(call(addr, "FCALL", "lock_force", "2", "{b}lock", "{b}fence", rand.Text(), "60000"), "[%d", &fence)
+		return err
+	})
+	return fence
+}
+
+// fencesPass checks that the next fence is above one that a recovery has lost.
+func (d drill) fencesPass(addr string, lost int64) {
+	d.Helper()
+	if next := d.fence(addr); next <= lost {
+		d.Errorf("the next fence is %d, after %d", next, lost)
 	}
 }
 

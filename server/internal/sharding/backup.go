@@ -109,15 +109,15 @@ func (b *backupPause) resume() {
 	clients.Unpark()
 }
 
-// BackUp is BACKUP of all shards. It returns false if this server is the only shard, and should copy its own store.
-func (sh *Shard) BackUp(x *command.Ctx, dir string, partial bool) (all bool, err error) {
-	if sh.host.KS.Ownership() == nil && !sh.Distributed() {
-		return false, nil
-	}
+// BacksUpAll reports whether BACKUP is BackUp. If not, this server is the only shard, and copies its own store.
+func (sh *Shard) BacksUpAll() bool { return sh.host.KS.Ownership() != nil || sh.Distributed() }
+
+// BackUp is BACKUP of all shards.
+func (sh *Shard) BackUp(x *command.Ctx, dir string, partial bool) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
-		return true, command.Error("ERR " + err.Error())
+		return command.Error("ERR " + err.Error())
 	}
-	return true, sh.host.Clients.Later(x, func() ([]byte, error) {
+	return sh.host.Clients.Later(x, func() ([]byte, error) {
 		m, err := backup.Take(sh.life, sh.network, dir, partial)
 		if err != nil {
 			return nil, err
