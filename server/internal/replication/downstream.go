@@ -103,8 +103,8 @@ func (r *Replicator) replconf(x *command.Ctx) error {
 		value, valid := string(x.Args[i+1]), true
 		switch strings.ToLower(string(x.Args[i])) {
 		case "listening-port":
-			port, err := strconv.ParseUint(value, 10, 16)
-			p.port, valid = int(port), err == nil
+			port, err := strconv.Atoi(value)
+			p.port, valid = port, err == nil && port >= -1 && port <= math.MaxUint16 // a Sentinel ignores a replica with port -1
 		case "ip-address":
 			if valid = config.ValidHost(value); valid {
 				p.host = value

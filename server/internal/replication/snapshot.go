@@ -149,7 +149,15 @@ func (d *downstream) sendSnapshot(p *Replica) error {
 	d.behind = d.behind || !c.Congested()
 	if snap.err != nil {
 		d.nextSnapshot = now + 100 + 10*(now-snap.began) // the replica retries at once, and would keep a core busy
-		return fmt.Errorf("full sync: %w", snap.err)
+		if !p.rdbOnly {
+			return fmt.Errorf("full sync: %w", snap.err)
+		}
+		d.Log.Warn("Dropping a replica", "replica", p.addr(), "why", "full sync: "+snap.err.Error())
+		out.Append(fmt.Appendf(nil, "-ERR full sync: %.1000s\r\n", strings.Join(strings.Fields(snap.err.Error()), " "))) // for evald export
+		go snap.file.Close()
+		p.stage, p.snapshot = online, nil
+		c.CloseAfterOutput()
+		return nil
 	}
 	if c.Unsent() >= replicaWindow {
 		return nil
