@@ -231,10 +231,14 @@ func (w *Writer) HashExpiring(n int, fields iter.Seq[Field]) []byte {
 
 // Stream serialises a stream with its groups.
 func (w *Writer) Stream(s *stream.Stream) []byte {
-	kind := byte(typeStreamListpacks2)
 	if s.HasReleased() || s.Idempotent() {
-		kind = typeStreamListpacks5
+		return w.stream(s, typeStreamListpacks5)
 	}
+	return w.stream(s, typeStreamListpacks2)
+}
+
+// stream writes a type from typeStreamListpacks2 on, which must be able to hold the stream.
+func (w *Writer) stream(s *stream.Stream, kind byte) []byte {
 	w.begin(kind)
 	w.length(uint64(s.Nodes()))
 	s.EachNode(func(first stream.ID, lp []byte) bool {
@@ -253,7 +257,7 @@ func (w *Writer) Stream(s *stream.Stream) []byte {
 	for _, g := range s.Groups() {
 		w.group(g, kind)
 	}
-	if kind == typeStreamListpacks5 {
+	if kind >= typeStreamListpacks4 {
 		w.producers(s)
 	}
 	w.buf = appendFooter(w.buf, typeVersion(kind))
@@ -292,7 +296,7 @@ func (w *Writer) group(g *stream.Group, kind byte) {
 	for _, c := range g.Consumers() {
 		w.string([]byte(c.Name))
 		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(c.SeenTime))
-		if kind == typeStreamListpacks5 {
+		if kind >= typeStreamListpacks3 {
 			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(c.ActiveTime))
 		}
 		w.length(uint64(c.PendingCount()))
