@@ -64,7 +64,7 @@ node-packages: $(addsuffix /node_modules/.package-lock.json,.ci clients/ts tests
 RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replica/... ./bench/... ./cli/... ./client/... ./evaldtest ./metrics \
   ./internal/base/handoff ./internal/base/redial ./internal/base/tcpconn ./internal/datatype/search/ann ./internal/feature/archive/... \
   ./internal/feature/redisrepl ./internal/feature/shard/... ./internal/tool/migrate ./internal/tool/remote ./internal/tool/salvage \
-  ./internal/tool/ownkeys ./internal/tool/record ./internal/tool/verify
+  ./internal/tool/ownkeys ./internal/tool/record ./internal/tool/transfer ./internal/tool/verify
 # Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
 # These repeat one pattern of concurrency over many inputs, so they run only without the race detector.

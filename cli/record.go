@@ -10,7 +10,6 @@ import (
 	"io"
 	"maps"
 	"math"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,6 +42,7 @@ func (a *App) recordCommand() *cli.Command {
 			&cli.IntFlag{Name: "max-mb", Usage: "stop when the log has `N` MB", Value: 1024},
 			&cli.StringFlag{Name: "dir", Usage: "take the names of scripts, and the texts that the server does not show, from `DIR`"},
 			&cli.BoolFlag{Name: "no-snapshot", Usage: "record only the traffic"},
+			scanFlag(),
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := a.record(c); err != nil {
@@ -60,6 +60,8 @@ func (a *App) record(c *cli.Context) error {
 		return errors.New("takes one directory")
 	case c.Duration("duration") <= 0 || c.Int("max-mb") <= 0 || c.Int("max-mb") > math.MaxInt32:
 		return errors.New("--duration and --max-mb must be positive")
+	case c.Bool("scan") && c.Bool("no-snapshot"):
+		return errors.New("takes either --scan or --no-snapshot")
 	}
 	own, err := a.readCode(c.String("dir"))
 	if err != nil {
@@ -108,9 +110,9 @@ func (a *App) recordedNode(ctx context.Context, e endpoint) (endpoint, error) {
 	if shards, _ := e.shards(ctx); shards != nil || remote.IsRedisCluster(info) {
 		fmt.Fprintf(a.Err, "warning: only the shard of %s is recorded\n", e.addr)
 	}
-	if info["link_state"] == "follower" || info["role"] == "slave" && info["link_state"] == "none" {
+	if leader := remote.RaftLeader(info); leader != "" {
 		fmt.Fprintf(a.Err, "%s is a follower, whose commands run on the Raft leader\n", e.addr)
-		return e.at(net.JoinHostPort(info["master_host"], info["master_port"])), nil
+		return e.at(leader), nil
 	} else if info["role"] == "slave" {
 		fmt.Fprintf(a.Err, "warning: %s is a replica, which sees the writes of its primary's scripts, but not their calls\n", e.addr)
 	}
@@ -122,11 +124,11 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 	defer erase()
 	output.Out = io.Discard
 	o := record.Options{Dial: e.open, Dir: dir, Duration: c.Duration("duration"), MaxBytes: int64(c.Int("max-mb")) << 20,
-		Commands: a.Commands(), Progress: output.Progress}
+		Commands: a.Commands(), Progress: output.Progress, Err: output.Err, Scan: c.Bool("scan")}
 	if !c.Bool("no-snapshot") {
 		e.db = allDatabases
 		o.Export = func(path string) error {
-			return transfer.Export{Output: output, Format: a.RDB}.Run(c.Context, e.transferServer(), path)
+			return transfer.Export{Output: output, Format: a.RDB, Scan: true}.Run(c.Context, e.transferServer(), path)
 		}
 	}
 	fmt.Fprintf(a.Err, "recording %s for %v\n", e.addr, o.Duration)

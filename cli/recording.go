@@ -124,24 +124,25 @@ func (r *recording) stream(show func(step string, done, total int)) *monitorlog.
 	return r.Stream(&progressReader{io.NewSectionReader(r.file, 0, r.size), 0, show})
 }
 
-// loadSnapshot imports the snapshot into a server whose clock shows now. Each key gets the TTL that it had.
-func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import, now time.Time, oneDatabase bool) error {
+// loadSnapshot imports the snapshot into a server whose clock shows now. Its times are then as far from now as they were from the
+// start of the log. It returns a note for the user if some cannot be moved.
+func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import, now time.Time, oneDatabase bool) (note string, _ error) {
 	o.Format, o.DB, o.Replace, o.Now, o.Out = a.RDB, allDatabases, true, r.Start/1000, io.Discard
-	o.Adjust = func(e *transfer.RDBEntry) {
-		if e.ExpireAt != 0 {
-			e.ExpireAt += now.UnixMilli() - r.Start/1000
-		}
+	shift := verify.Shift{Millis: now.UnixMilli() - r.Start/1000}
+	o.Adjust = func(e *transfer.RDBEntry) (err error) {
 		if oneDatabase {
 			e.DB = 0 // for which the import sends no SELECT
 		}
+		e.ExpireAt, e.Payload, err = shift.Key(e.Key, e.ExpireAt, e.Payload)
+		return err
 	}
 	if err := o.File(ctx, r.snapshot, nil); err != nil {
 		if problem, _, found := strings.Cut(err.Error(), "; use a target"); found { // the rest is about the flags of import
 			err = errors.New(problem + ": use a server that is as new as the recorded one, and has its modules")
 		}
-		return fmt.Errorf("load the snapshot into %s: %w", o.To.Addr, cmp.Or(ctx.Err(), err))
+		return "", fmt.Errorf("load the snapshot into %s: %w", o.To.Addr, cmp.Or(ctx.Err(), err))
 	}
-	return nil
+	return shift.Note(), nil
 }
 
 // progressOutput is transferOutput, and also shows progress where a line cannot be redrawn, as in CI.

@@ -21,8 +21,8 @@ func (a *App) importCommand() *cli.Command {
 		Usage:     "copy an RDB file, an AOF directory, a restored directory, or the keys of a running server, to a running server",
 		ArgsUsage: "[FILE.rdb | AOF-DIR | DATA-DIR]",
 		Description: "Copies keys, TTLs and function libraries. Every value is verified before anything is written.\n" +
-			"A running server is read with SCAN, so concurrent writes may be missed. Servers are HOST:PORT or\n" +
-			"redis[s]://[user:password@]host[:port].",
+			"A running server is copied from its snapshot, which needs room in TMPDIR, or by SCAN if it refuses one.\n" +
+			"Servers are HOST:PORT or redis[s]://[user:password@]host[:port].",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the target server: " + addressForms, Value: defaultAddr},
 			&cli.StringFlag{Name: "from", Usage: "the source server, with any credentials in its URL; append /N to import only database N"},
@@ -34,10 +34,15 @@ func (a *App) importCommand() *cli.Command {
 			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits and types"},
 			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys and function libraries that the target cannot load"},
 			&cli.BoolFlag{Name: "single-pass", Usage: "with --from, check each key as it is copied, instead of reading all keys first"},
-			&cli.StringFlag{Name: "resume", Usage: "record progress in `FILE`, and resume from it if it exists"},
+			scanFlag(),
+			&cli.StringFlag{Name: "resume", Usage: "copy as with --scan, record progress in `FILE`, and resume from it if it exists"},
 		}, accessFlags()...),
 		Action: a.runImport,
 	}
+}
+
+func scanFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "scan", Usage: "read the server by SCAN instead of from a snapshot; concurrent writes may be missed"}
 }
 
 func (a *App) runImport(c *cli.Context) error {
@@ -46,7 +51,8 @@ func (a *App) runImport(c *cli.Context) error {
 		return err
 	}
 	o := transfer.Import{Format: a.RDB, DB: c.Int("db"), Match: c.String("match"), Replace: c.Bool("replace"), Missing: c.Bool("missing"),
-		SkipUnsupported: c.Bool("skip-unsupported"), CheckOnly: c.Bool("check"), SinglePass: c.Bool("single-pass"), Resume: c.String("resume")}
+		SkipUnsupported: c.Bool("skip-unsupported"), CheckOnly: c.Bool("check"), SinglePass: c.Bool("single-pass"), Resume: c.String("resume"),
+		Scan: c.Bool("scan")}
 	live := c.IsSet("from")
 	switch {
 	case live && len(args) > 0 || !live && len(args) != 1:
@@ -55,6 +61,8 @@ func (a *App) runImport(c *cli.Context) error {
 		return errors.New("import: --check is for files")
 	case !live && o.SinglePass:
 		return errors.New("import: --single-pass is for --from")
+	case !live && o.Scan:
+		return errors.New("import: --scan is for --from")
 	case !live && o.Resume != "":
 		return errors.New("import: --resume is for --from")
 	case o.Missing && o.Replace:
@@ -119,7 +127,7 @@ func (a *App) exportCommand() *cli.Command {
 		Name:  "export",
 		Usage: "write the keys of a running server to an RDB file, which Redis or Valkey loads as its dump.rdb",
 		Description: "The file has the lowest RDB version that holds the data, see docs/operate/import.md.\n" +
-			"The export uses SCAN and is not a snapshot: concurrent writes may be missed.\n" +
+			"The export is a snapshot of each server. If one refuses that, the export says so and uses SCAN.\n" +
 			"All shards of evald or of a Redis Cluster are read; the export fails if slots move meanwhile.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; append /N to export only database N", Value: defaultAddr},
@@ -129,6 +137,7 @@ func (a *App) exportCommand() *cli.Command {
 			&cli.BoolFlag{Name: "skip-unsupported", Usage: "with --for: leave out the keys that only evald can load"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite the file"},
 			&cli.BoolFlag{Name: "partial", Usage: "leave out the shards that are down, and name their slots"},
+			scanFlag(),
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
@@ -148,7 +157,7 @@ func (a *App) exportCommand() *cli.Command {
 
 func (a *App) export(c *cli.Context, path string) error {
 	x := transfer.Export{Format: a.RDB, For: strings.ToLower(c.String("for")), Replace: c.Bool("replace"), Partial: c.Bool("partial"),
-		SkipUnsupported: c.Bool("skip-unsupported")}
+		SkipUnsupported: c.Bool("skip-unsupported"), Scan: c.Bool("scan")}
 	if c.IsSet("for") && x.For != "redis" && (x.For != "valkey" || a.RDB.WriteValkey == nil) {
 		return fmt.Errorf("--for is %q, want redis or valkey", x.For)
 	}

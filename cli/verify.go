@@ -160,8 +160,12 @@ func (a *App) startVerifier(ctx context.Context, s *verifySides, r *recording, o
 				now = time.UnixMicro(r.Start)
 			}
 			s.Delay = now.UnixMicro() - r.Start
-			if err := a.loadSnapshot(ctx, r, transfer.Import{Output: output, To: e.transferServer()}, now, false); err != nil {
+			note, err := a.loadSnapshot(ctx, r, transfer.Import{Output: output, To: e.transferServer()}, now, false)
+			if err != nil {
 				return nil, err
+			}
+			if note != "" && side == 0 {
+				r.Notes = append(r.Notes, note)
 			}
 		}
 		conn, err := s.dial(ctx, e)

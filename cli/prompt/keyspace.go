@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -17,8 +19,29 @@ import (
 const batch = "500"
 
 // visitServer calls f with the keys of the keyspace, some at a time. It ends early, without an error, when ctx ends: the reports
-// then have the keys up to there.
+// then have the keys up to there. It fails if the server changes its leader meanwhile.
 func (c *client) visitServer(ctx context.Context, f func(keys []string) error) error {
+	ask := remote.Ask(func(args ...string) (string, error) {
+		replies, err := c.pipeline([][]string{args})
+		if err != nil {
+			return "", err
+		} else if isError(replies[0]) {
+			return "", respclient.Error(replies[0].Text)
+		}
+		return replies[0].Text, nil
+	})
+	ask.NoTouch()
+	before, err := ask.Leadership()
+	if err != nil {
+		return err
+	}
+	if err := c.visitPages(ctx, f); err != nil || ctx.Err() != nil {
+		return err
+	}
+	return ask.Unchanged(before)
+}
+
+func (c *client) visitPages(ctx context.Context, f func(keys []string) error) error {
 	pattern := c.Pattern
 	if pattern == "" {
 		pattern = "*"

@@ -66,7 +66,13 @@ func newImportCheck(parameters map[string]string) func(transfer.RDBEntry) error 
 func newLoadCheck(libraries []byte) (func([]byte) error, error) {
 	codecs, err := server.Codecs(libraries)
 	return func(payload []byte) error {
-		_, err := codecs.Load(payload)
+		v, err := codecs.Load(payload)
+		if err == nil && engine.OnlyEvaldReads(payload) { // where DUMP would fail, a snapshot falls back to evald's own format
+			name := v.Loaded.(*engine.ModuleValue).Type().Name
+			if _, hasCallbacks := codecs[name]; hasCallbacks {
+				return fmt.Errorf("the save callback of %s failed (DUMP shows why)", name)
+			}
+		}
 		return err
 	}, err
 }

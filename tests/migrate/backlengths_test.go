@@ -9,7 +9,7 @@ import (
 
 // backLengths moves elements whose listpack encoding differs between Redis 7 and the newer peers.
 func backLengths(t *testing.T, bin string, peer redistest.Peer) {
-	src := connect(t, peer.Start(t, "--hash-max-listpack-value", "4000000", "--sanitize-dump-payload", "yes"))
+	src := connect(t, peer.Start(t, "--hash-max-listpack-value", "4000000", "--sanitize-dump-payload", "yes", "--repl-diskless-sync-delay", "0"))
 	own := startEvald(t, bin)
 	for _, n := range []int{1<<14 - 7, 1<<14 - 6, 1<<14 - 5, 1<<21 - 6} {
 		long := strings.Repeat("x", n)

@@ -29,7 +29,7 @@ func connect(t testing.TB, addr string) *server { return &server{proctest.Dial(t
 
 func startRedis(t testing.TB, args ...string) *server {
 	t.Helper()
-	return connect(t, redistest.Start(t, append([]string{"--enable-debug-command", "yes"}, args...)...))
+	return connect(t, redistest.Start(t, append([]string{"--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0"}, args...)...))
 }
 
 func startEvald(t testing.TB, bin string) *server {

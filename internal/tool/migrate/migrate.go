@@ -51,6 +51,7 @@ func (m *Migration) runPair(ctx context.Context) error {
 	m.LinkAddr = cmp.Or(m.LinkAddr, m.From.Addr)
 	for _, s := range []*Server{m.From, m.To} {
 		m.reachLeader(ctx, s)
+		remote.Ask(s.ask).NoTouch()
 	}
 	from, to, err := m.roles()
 	switch {

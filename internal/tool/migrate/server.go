@@ -125,8 +125,21 @@ func texts(v resp.Value) (list []string) {
 
 const pageKeys = 256
 
-// scan calls use with pages of the selected database's keys.
+func (s *Server) ask(args ...string) (string, error) {
+	v, err := s.do(args...)
+	return v.String(), err
+}
+
+// scan calls use with pages of the selected database's keys. It fails if it may have missed any.
 func (s *Server) scan(use func(keys []string) error) error {
+	err := remote.Ask(s.ask).UnderOneLeader(func() error { return s.pages(use) })
+	if err == remote.ErrLeaderChanged {
+		return fmt.Errorf("SCAN on %s: %w", s.Addr, err)
+	}
+	return err
+}
+
+func (s *Server) pages(use func(keys []string) error) error {
 	for cursor := "0"; ; {
 		v, err := s.do("SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
 		if err != nil {

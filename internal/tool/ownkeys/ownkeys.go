@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -242,8 +243,17 @@ func (s session) use(db int) (err error) {
 	return err
 }
 
-// scan returns the keys by database. scope is Selected or All.
-func (s session) scan(scope int) (map[int][]string, error) {
+// scan returns the keys by database. scope is Selected or All. A key that it missed could later be taken for the tool's own.
+func (s session) scan(scope int) (found map[int][]string, err error) {
+	ask := func(args ...string) (string, error) { return remote.AskOn(s.client())(args...) }
+	err = remote.Ask(ask).UnderOneLeader(func() error {
+		found, err = s.list(scope)
+		return err
+	})
+	return found, err
+}
+
+func (s session) list(scope int) (map[int][]string, error) {
 	found := map[int][]string{Selected: nil}
 	if scope == All {
 		info, err := s.client().Do("INFO", "keyspace")

@@ -59,6 +59,32 @@ func (r *Recording) Traffic() (before, after io.Reader) {
 	return io.NewSectionReader(r.spool, 0, r.seam.offset), io.NewSectionReader(r.spool, r.seam.offset, math.MaxInt64-r.seam.offset)
 }
 
+// eachForeignLine calls visit for the lines after the seam, except for the recorder's markers and its INFO. The address in a line does
+// not suffice to tell those: all clients of a Unix socket have the same.
+func (r *Recording) eachForeignLine(visit func(line string)) error {
+	own := map[string]bool{} // addresses
+	err := r.eachLine(0, func(_ int64, line string) bool {
+		if !strings.Contains(line, r.token) {
+			return true
+		}
+		q := monitorlog.ParseLine(line)
+		if q != nil {
+			own[q.Client] = true
+		}
+		return q == nil || r.marker(q) != afterSnapshot
+	})
+	return cmp.Or(err, r.eachLine(r.seam.offset, func(_ int64, line string) bool {
+		var q *monitorlog.Request
+		if strings.Contains(line, r.token) || strings.Contains(line, `] "INFO" `) {
+			q = monitorlog.ParseLine(line)
+		}
+		if q == nil || !own[q.Client] || q.Name() != "info" && r.marker(q) == "" {
+			visit(line)
+		}
+		return true
+	}))
+}
+
 // Write completes the directory, and makes its files private. The log begins with the commands of loads, which supply texts.
 func (r *Recording) Write(loads [][]string) error {
 	pops, err := r.waitingPops()
@@ -83,12 +109,7 @@ func (r *Recording) Write(loads [][]string) error {
 	for _, q := range pops {
 		writeLine(q)
 	}
-	err = r.eachLine(r.seam.offset, func(_ int64, line string) bool {
-		if !strings.Contains(line, r.token) && !strings.HasSuffix(line, ` "INFO" "replication"`+"\n") {
-			_, _ = out.WriteString(line)
-		}
-		return true
-	})
+	err = r.eachForeignLine(func(line string) { _, _ = out.WriteString(line) })
 	if err := cmp.Or(err, out.Flush(), f.Sync(), f.Close()); err != nil {
 		return err
 	}

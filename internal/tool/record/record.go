@@ -11,6 +11,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -41,7 +42,9 @@ type Options struct {
 	Commands *command.Table
 	// Export copies the keys with SCAN, if the server sends no snapshot. Without it, none is taken.
 	Export   func(path string) error
+	Scan     bool // use Export without asking for a snapshot
 	Progress func(step string, done, total int)
+	Err      io.Writer // gets warnings
 }
 
 // A Recording is traffic that has been captured. Close it after use.
@@ -199,13 +202,12 @@ func create(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o600)
 }
 
-// ask sends a command, and returns the first line of its reply. Redis sends empty ones while it prepares a snapshot.
+// ask sends a command, and returns the first line of its reply.
 func ask(conn net.Conn, in *bufio.Reader, args ...string) (line string, err error) {
 	defer conn.SetDeadline(time.Time{})
 	conn.SetDeadline(time.Now().Add(silence))
-	for _, err = conn.Write(respclient.AppendCommand(nil, args...)); err == nil && line == ""; line = strings.TrimSpace(line) {
-		conn.SetDeadline(time.Now().Add(silence))
+	if _, err = conn.Write(respclient.AppendCommand(nil, args...)); err == nil {
 		line, err = in.ReadString('\n')
 	}
-	return line, err
+	return strings.TrimSpace(line), err
 }

@@ -77,3 +77,11 @@ func TestWaitingPopsBeginTheLog(t *testing.T) {
 		t.Errorf("the log has %q, want dab?cd; %s", got, r.Seam)
 	}
 }
+
+func TestOnlyTheRecordersCommandsAreDropped(t *testing.T) {
+	r := spooled(t, "0 me ECHO token:before,1 me ECHO token:after,2 c RPUSH a INFO replication,3 me INFO replication,4 c EVAL b 0,"+
+		"5 lua INFO replication,6 me RPUSH c INFO replication")
+	if got, want := keys(t, r), "abreplicationc"; got != want {
+		t.Errorf("the log has %q, want %q", got, want)
+	}
+}

@@ -1,15 +1,13 @@
 package record
 
-// This file takes the snapshot as `redis-cli --rdb` does, and leaves markers around that moment in the output of MONITOR.
+// This file takes the snapshot as an export does, and leaves markers around that moment in the output of MONITOR.
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -17,8 +15,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -31,8 +29,8 @@ const (
 // samplePause limits the load of asking for the replication offset, which continues while Redis waits for repl-diskless-sync-delay.
 const samplePause = 250 * time.Microsecond
 
-// errRefused wraps a server's reason for sending no snapshot.
-var errRefused = errors.New("PSYNC was refused")
+// errScan is the reason for a copy by SCAN that the user has chosen.
+var errScan = errors.New("--scan")
 
 // do runs a command on the control connection. A refusal gives "".
 func (r *Recording) do(args ...string) (string, error) {
@@ -65,9 +63,12 @@ func (r *Recording) takeSnapshot(ctx context.Context) error {
 		return r.begin()
 	}
 	path := filepath.Join(r.Dir, SnapshotFile)
-	refusal := r.sync(ctx, path, reply.ParseInfo(info)["evald_version"] != "")
-	if r.Snapshot = refusal == nil; !errors.Is(refusal, errRefused) {
-		return refusal
+	refusal := errScan
+	if !r.Scan {
+		refusal = r.sync(ctx, path, reply.ParseInfo(info)["evald_version"] != "")
+		if r.Snapshot = refusal == nil; !errors.Is(refusal, transfer.ErrNoSnapshot) {
+			return refusal
+		}
 	}
 	r.seam = seam{from: beforeSnapshot, to: afterSnapshot, share: 1}
 	if err := r.Export(path); err != nil {
@@ -100,7 +101,7 @@ func blockedClients(list string) map[string]string {
 	return blocked
 }
 
-// sync saves the RDB file that the server would send to a replica. With "capa eof", Redis needs no file of its own for that.
+// sync saves the RDB file that the server would send to a replica.
 func (r *Recording) sync(ctx context.Context, path string, evald bool) error {
 	conn, err := r.Dial(ctx)
 	if err != nil {
@@ -108,24 +109,18 @@ func (r *Recording) sync(ctx context.Context, path string, evald bool) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	in := bufio.NewReaderSize(patientReader{conn}, 64<<10)
-	for _, option := range []string{"capa eof capa evald", "version 9.0.0", "rdb-only 1"} { // see redisrepl; any may be refused
-		if _, err := ask(conn, in, strings.Fields("REPLCONF "+option)...); err != nil {
-			return fmt.Errorf("%w: %w", errRefused, err) // a proxy closes the connection
-		}
+	request, err := transfer.NewFullSync(conn, evald, r.Err)
+	if err != nil {
+		return err
 	}
 	stop := r.sample(!evald)
-	line, err := ask(conn, in, "PSYNC", "?", "-1")
+	at, err := request.Begin()
 	samples, failed := stop()
-	var id string
-	var offset int64
-	if _, malformed := fmt.Sscanf(line, "+FULLRESYNC %s %d", &id, &offset); failed != nil {
-		return failed
-	} else if malformed != nil {
-		return fmt.Errorf("%w: %.200v", errRefused, cmp.Or(err, errors.New(strings.TrimPrefix(line, "-"))))
+	if err := cmp.Or(failed, err); err != nil {
+		return err
 	}
 	stats, err := r.do("INFO", "stats")
-	r.seam.narrow(samples, offset, reply.ParseInfo(stats).Int("latest_fork_usec"))
+	r.seam.narrow(samples, at.Offset, reply.ParseInfo(stats).Int("latest_fork_usec"))
 	if err := cmp.Or(err, r.begin()); err != nil {
 		return err
 	}
@@ -133,10 +128,7 @@ func (r *Recording) sync(ctx context.Context, path string, evald bool) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(redisrepl.CopySnapshot(&progressWriter{w: f, show: r.Progress}, in), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("save the snapshot: %w", err)
-	}
-	return nil
+	return cmp.Or(request.Save(&progressWriter{w: f, show: r.Progress}), f.Sync(), f.Close())
 }
 
 // sample is the replication offset at a marker.
@@ -202,14 +194,6 @@ func (s *seam) narrow(samples []sample, offset, forkMicros int64) {
 	case after < len(samples):
 		s.to, s.share = strconv.Itoa(after), float64(offset-before.offset)/float64(samples[after].offset-before.offset)
 	}
-}
-
-// patientReader times out only if nothing arrives.
-type patientReader struct{ net.Conn }
-
-func (p patientReader) Read(b []byte) (int, error) {
-	p.SetReadDeadline(time.Now().Add(silence))
-	return p.Conn.Read(b)
 }
 
 type progressWriter struct {

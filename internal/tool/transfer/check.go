@@ -169,23 +169,10 @@ func (k *keyCheck) summary() (text string) {
 }
 
 // dataset checks every key of a running server.
-func (k *keyCheck) dataset(src *dataset, t *target) error {
-	parts, total, err := src.parts(k.DB)
-	if err != nil {
+func (k *keyCheck) dataset(ctx context.Context, src *dataset) error {
+	progress := func(done, total int) { k.Progress("check", done, total) }
+	if err := src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return k.key(e) }); err != nil {
 		return err
-	}
-	done, pinged := 0, time.Now()
-	afterPage := func() {
-		if time.Since(pinged) > time.Second/2 { // against the idle timeout
-			_, _ = t.c.Do("PING") // a lost connection fails the first write
-			pinged = time.Now()
-		}
-		k.Progress("check", min(done, total), total)
-	}
-	for _, p := range parts {
-		if err := src.shards[p.shard].scan(p.number, func(e RDBEntry) error { done++; return k.key(e) }, afterPage); err != nil {
-			return err
-		}
 	}
 	return k.verdict()
 }
@@ -193,6 +180,9 @@ func (k *keyCheck) dataset(src *dataset, t *target) error {
 // sending returns a function that checks a live key again, since it may have changed, and sends it.
 func (k *keyCheck) sending(t *target) func(RDBEntry) error {
 	return func(e RDBEntry) error {
+		if !k.wants(e.DB, e.Key) {
+			return nil
+		}
 		if err := errors.Join(k.key(e), k.verdict()); err != nil || k.skips(e) {
 			return err
 		}
@@ -209,14 +199,13 @@ func (k *keyCheck) openRDB(ctx context.Context, path string, stores []string) (*
 	case err != nil || k.Format.ConvertAOF == nil || !info.IsDir() && ext != ".aof" && ext != ".manifest":
 		return os.Open(path)
 	}
-	f, err := os.CreateTemp(k.Format.TempDir, "evald-import-")
+	f, err := tempFile(k.Format.TempDir)
 	if err != nil {
-		return nil, fmt.Errorf("create a temporary file (set TMPDIR to a writable directory): %w", err)
+		return nil, err
 	}
-	err = os.Remove(f.Name()) // so nothing is left, however the process ends
-	if err == nil && stores != nil && k.Format.ConvertStores != nil {
+	if stores != nil && k.Format.ConvertStores != nil {
 		err = k.convertStores(ctx, stores, f)
-	} else if err == nil {
+	} else {
 		err = k.Format.ConvertAOF(ctx, path, f, k.refused)
 	}
 	if err != nil {

@@ -1,14 +1,14 @@
 package transfer
 
-// This file copies a running server. It saves its progress in a file, from which an interrupted copy resumes.
+// This file copies a running server. A copy by SCAN can save its progress in a file, from which it resumes.
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/files"
@@ -24,7 +24,7 @@ type copyState struct {
 	Only      int    `json:"only"` // the one database asked for, or AllDatabases
 	Match     string `json:"match,omitempty"`
 	Missing   bool   `json:"missing,omitempty"`
-	RunID     string `json:"run_id"` // of the source: another run has other cursors
+	RunID     string `json:"run_id"` // see dataset.id
 	Functions bool   `json:"functions"`
 	DB        int    `json:"db"`
 	Shard     int    `json:"shard,omitempty"` // of a Redis Cluster, within DB
@@ -63,6 +63,9 @@ func loadCopyState(path string, s copyState) (_ copyState, resumed bool, err err
 	return old, true, nil
 }
 
+// restart makes the copy read everything again.
+func (s *copyState) restart() { s.DB, s.Shard, s.Cursor, s.Keys = 0, 0, scanStart, 0 }
+
 // save writes the state to disk.
 func (s *copyState) save() error {
 	if s.path == "" {
@@ -90,48 +93,35 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if err != nil {
 		return err
 	}
-	src, t, err := o.connectBoth(ctx, from, resumed)
+	src, err := openDataset(ctx, from, false)
 	if err != nil {
 		return nothingWritten(ctx, err)
 	}
 	defer src.close()
-	defer t.close()
-	if resumed && state.RunID != src.runID() {
-		if src.slots != nil || src.stamp != "" { // keys of any database may have changed shards
-			state.DB = 0
-		}
-		fmt.Fprintf(o.Err, "%s has restarted: rescanning database %d\n", from.Addr, state.DB)
-		state.Shard, state.Cursor = 0, scanStart
+	t, err := o.connectTarget(ctx, src, resumed)
+	if err != nil {
+		return nothingWritten(ctx, err)
 	}
-	state.RunID = src.runID()
+	if resumed && state.RunID != src.id() { // even a database that was finished may lack keys
+		fmt.Fprintf(o.Err, "%s has restarted, changed its leader or moved slots: scanning all keys again\n", from.Addr)
+		state.restart()
+	}
+	state.RunID = src.id()
 	k := o.newKeyCheck(limitsOf(t.c))
 	if !t.evald && !o.SkipUnsupported { // another server may have types that evald lacks, so only it is asked
 		k.value = func(RDBEntry) error { return nil }
 	}
-	send := k.sending(t)
-	if sendAny := send; o.Match != "" {
-		send = func(e RDBEntry) error {
-			if !o.wants(e.DB, e.Key) {
-				return nil
-			}
-			return sendAny(e)
-		}
-	}
+	t.close() // reading the source may outlast the target's idle timeout
+	var warnings bytes.Buffer
+	warnOfIndexes(&warnings, src) // and the source's
 	state.Functions = state.Functions || !o.wantsLibraries()
-	if !state.Functions {
-		payload, err := src.functions(o.Format)
-		if err == nil && payload != nil {
-			err = k.libraries.add(payload)
-		}
-		if err != nil {
-			return nothingWritten(ctx, err)
-		}
+	if err := k.prepare(ctx, src, !state.Functions, !resumed && !o.SinglePass); err != nil {
+		return nothingWritten(ctx, err)
 	}
-	if !resumed && !o.SinglePass {
-		if err := k.dataset(src, t); err != nil {
-			return nothingWritten(ctx, err)
-		}
+	if t, err = o.connectTarget(ctx, src, resumed); err != nil {
+		return nothingWritten(ctx, err)
 	}
+	defer t.close()
 	if err := t.routeToShards(ctx, o.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
@@ -140,7 +130,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	}
 	if err = k.libraries.send(t, o.SkipUnsupported, o.Err); err == nil {
 		state.Functions = true
-		err = copyAll(src, t, send, &state, o.Progress)
+		err = k.copyAll(ctx, src, t, &state)
 	}
 	if err != nil {
 		err = t.stopped(ctx, errors.Join(err, state.save()))
@@ -154,32 +144,44 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 			return err
 		}
 	}
-	warnOfIndexes(o.Err, src)
+	_, _ = warnings.WriteTo(o.Err)
 	warnOfIdleConsumers(o.Err, t.c)
 	remote.WarnOfUnowned(o.Err, t.c)
-	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary())
+	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary()+src.method())
 	return err
 }
 
-// connectBoth connects to both servers. It refuses a target that holds keys unless they may be overwritten.
-// SCAN may give a key twice, so every RESTORE of a live copy overwrites.
-func (o Import) connectBoth(ctx context.Context, from Server, resumed bool) (_ *dataset, _ *target, err error) {
+// prepare takes the snapshots, and reads what is needed before the first write.
+func (k *keyCheck) prepare(ctx context.Context, src *dataset, libraries, check bool) error {
+	if !k.Scan && k.Resume == "" {
+		if err := src.takeSnapshots(ctx, k.Format.TempDir, k.Output); err != nil {
+			return err
+		}
+	}
+	if libraries {
+		payload, err := src.functions(k.Format)
+		if err == nil && payload != nil {
+			err = k.libraries.add(payload)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !check {
+		return nil
+	}
+	return k.dataset(ctx, src)
+}
+
+// connectTarget refuses a target that holds keys unless they may be overwritten.
+func (o Import) connectTarget(ctx context.Context, src *dataset, resumed bool) (_ *target, err error) {
 	out, err := o.To.Dial.Client(ctx, o.To.Addr)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer func() {
 		if err != nil {
 			out.Close()
-		}
-	}()
-	src, err := openDataset(ctx, from, false)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() {
-		if err != nil {
-			src.close()
 		}
 	}()
 	var info map[string]string
@@ -188,16 +190,18 @@ func (o Import) connectBoth(ctx context.Context, from Server, resumed bool) (_ *
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", o.To.Addr, err)
-		case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
+		case src.includes(info["run_id"]):
 			return errors.New("--from and --to are the same server")
 		}
-		held, err := databases(out, o.DB)
+		keyspace, err := remote.ReadInfo(out, "keyspace")
 		if err != nil {
 			return fmt.Errorf("%s: %w", o.To.Addr, err)
 		}
-		if len(held) > 0 && !o.Replace && !o.Missing && !resumed {
-			return fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
-				o.To.Addr, held[0].keys, held[0].number)
+		for _, held := range databasesIn(keyspace) {
+			if held.in(o.DB) && !o.Replace && !o.Missing && !resumed {
+				return fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
+					o.To.Addr, held.keys, held.number)
+			}
 		}
 		return nil
 	}
@@ -208,22 +212,24 @@ func (o Import) connectBoth(ctx context.Context, from Server, resumed bool) (_ *
 		err = admit(out)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := muteTriggers(out); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", o.To.Addr, err)
+		return nil, fmt.Errorf("%s: %w", o.To.Addr, err)
 	}
-	return src, &target{c: out, addr: o.To.Addr, replace: o.Replace || resumed, missing: o.Missing,
+	return &target{c: out, addr: o.To.Addr, replace: o.Replace || resumed, missing: o.Missing,
 		evald: info["evald_version"] != ""}, nil
 }
 
-// copyAll copies the keys that are left according to the state. It saves the state from time to time.
-func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copyState, progress func(string, int, int)) error {
-	parts, total, err := src.parts(state.Only)
-	if err != nil {
-		return err
+// copyAll copies the keys that are left according to the state, which a copy by SCAN saves from time to time.
+func (k *keyCheck) copyAll(ctx context.Context, src *dataset, t *target, state *copyState) error {
+	t.replace = true // SCAN may give a key twice
+	send := k.sending(t)
+	if !src.scanned() {
+		progress := func(done, total int) { k.Progress("copy", done, total) }
+		return t.finish(src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return send(e) }))
 	}
-	t.replace = true
+	parts, total := src.parts(state.Only)
 	for _, p := range parts {
 		if p.number < state.DB || p.number == state.DB && p.shard < state.Shard {
 			continue
@@ -231,13 +237,13 @@ func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copyStat
 		if p.number != state.DB || p.shard != state.Shard {
 			state.DB, state.Shard, state.Cursor = p.number, p.shard, scanStart
 		}
-		show := func(done int) { progress("copy", min(done, total), total) }
+		show := func(done int) { k.Progress("copy", min(done, total), total) }
 		if err := copyDatabase(src.shards[p.shard], t, send, state, show); err != nil {
 			return err
 		}
 	}
 	if err := src.checkStable(); err != nil {
-		state.DB, state.Shard, state.Keys = 0, 0, 0 // a resumed copy must read everything again
+		state.restart()
 		return err
 	}
 	return nil

@@ -3,22 +3,23 @@ package transfer
 // This file connects to all servers that a copy or an export must read: one, every primary of a Redis Cluster, or every shard of evald.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
 // dataset is the set of servers that together hold all keys.
 type dataset struct {
+	from   Server
 	shards []*source
-	slots  remote.SlotMap // of a Redis Cluster
+	slots  remote.SlotMap // of a Redis Cluster,
+	moves  string         // and what shows that they have moved and come back
 
 	stamp     string       // of evald's shards
 	unchanged func() error // fails if stamp is out of date
@@ -28,8 +29,13 @@ type dataset struct {
 
 // openDataset connects to e or, if e is a node of a cluster, to all nodes that own slots. partial leaves out evald's shards that are down.
 func openDataset(ctx context.Context, e Server, partial bool) (_ *dataset, err error) {
-	d := &dataset{partial: partial}
+	d := &dataset{from: e, partial: partial}
 	defer func() {
+		for _, s := range d.shards {
+			if s.loading && err == nil { // its INFO may lack databases
+				err = s.wrap(errors.New("it is loading its data: try again later"))
+			}
+		}
 		if err != nil {
 			d.close()
 		}
@@ -56,7 +62,8 @@ func openDataset(ctx context.Context, e Server, partial bool) (_ *dataset, err e
 			return nil, err
 		}
 	}
-	return d, d.checkStable()
+	d.moves, err = d.readMoves()
+	return d, err
 }
 
 // shardsUnavailable says that not all shards of evald can be read.
@@ -97,61 +104,98 @@ func (d *dataset) connectShards(ctx context.Context, e Server) error {
 }
 
 func (d *dataset) connect(ctx context.Context, dial remote.Dial, addr string) error {
+	s, err := openSource(ctx, dial, addr)
+	if errors.Is(err, errFollower) { // the user may not run CLIENT CAPA
+		dialled := s.dialled
+		if s, err = openSource(ctx, dial, s.leader); err == nil {
+			s.dialled = dialled
+		}
+	}
+	if err == nil {
+		d.shards = append(d.shards, s)
+	}
+	return err
+}
+
+// openSource also returns the source with errFollower, but closed.
+func openSource(ctx context.Context, dial remote.Dial, addr string) (*source, error) {
 	c, err := dial.Client(ctx, addr)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s, err := newSource(c, addr)
-	if err != nil {
+	s := &source{c: c, addr: addr}
+	if err := s.describe(); err != nil {
 		c.Close()
-		return err
+		return s, s.wrap(err)
 	}
-	d.shards = append(d.shards, s)
-	return nil
+	return s, nil
 }
 
 func (d *dataset) close() {
+	d.dropSnapshots()
 	for _, s := range d.shards {
 		s.c.Close()
 	}
 	d.shards = nil
 }
 
-// checkStable fails if a slot is moving or has moved since openDataset. SCAN misses a key that moves to a primary which it
-// has already read.
+// checkStable fails if, since openDataset, a server has changed its leader or a slot has begun to move. SCAN misses a key that moves to a
+// primary which it has already read.
 func (d *dataset) checkStable() error {
 	if d.unchanged != nil {
-		return d.unchanged()
+		if err := d.unchanged(); err != nil {
+			return err
+		}
 	}
-	if d.slots == nil {
-		return nil
+	if moves, err := d.readMoves(); err != nil {
+		return err
+	} else if moves != d.moves {
+		return remote.ErrMoved
 	}
 	for _, s := range d.shards {
-		now, err := remote.ReadSlotMap(s.c, s.addr)
-		if err != nil {
+		if err := remote.AskOn(s.c).Unchanged(s.leadership); err != nil {
 			return s.wrap(err)
-		}
-		nodes, err := remote.ReadNodes(s.c, s.addr)
-		if err != nil {
-			return s.wrap(err)
-		}
-		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n remote.Node) bool { return n.Moving }) {
-			return s.wrap(remote.ErrMoved)
 		}
 	}
 	return nil
 }
 
-// runID identifies the processes and their slots. SCAN cursors are valid as long as it stays the same.
-func (d *dataset) runID() string {
+// readMoves fails unless the primaries of a Redis Cluster agree with d.slots, and are moving none. Its result changes if a slot moves
+// away and back, which raises an epoch, or if the keys of an abandoned migration do.
+func (d *dataset) readMoves() (moves string, _ error) {
+	for i := 0; i < len(d.shards) && d.slots != nil; i++ {
+		s := d.shards[i]
+		now, err := remote.ReadSlotMap(s.c, s.addr)
+		nodes, failed := remote.ReadNodes(s.c, s.addr)
+		stats, lost := remote.ReadInfo(s.c, "all")
+		if err := cmp.Or(err, failed, lost); err != nil {
+			return "", s.wrap(err)
+		}
+		me := slices.IndexFunc(nodes, func(n remote.Node) bool { return n.Myself })
+		if me < 0 || nodes[me].Moving || !slices.Equal(now, d.slots) {
+			return "", s.wrap(remote.ErrMoved)
+		}
+		s.owned, s.databases = &nodes[me].Owned, databasesIn(stats)
+		moves += fmt.Sprintln(nodes[me].Epoch, stats.Parts("cmdstat_restore-asking")["calls"])
+	}
+	return moves, nil
+}
+
+// id identifies the processes, their roles and their slots. SCAN cursors are valid as long as it stays the same.
+func (d *dataset) id() string {
 	var id strings.Builder
 	for _, s := range d.shards {
-		id.WriteString(s.runID)
+		id.WriteString(s.leadership)
 	}
 	if d.slots != nil {
-		fmt.Fprint(&id, d.slots)
+		fmt.Fprint(&id, d.slots, d.moves)
 	}
 	return id.String() + d.stamp
+}
+
+// includes reports whether the server with a run_id is one of the dataset's.
+func (d *dataset) includes(runID string) bool {
+	return runID != "" && slices.ContainsFunc(d.shards, func(s *source) bool { return s.runID == runID || s.dialled == runID })
 }
 
 // part is one database of one shard.
@@ -161,47 +205,93 @@ type part struct {
 }
 
 // parts returns the databases that have keys, ordered by number and then by shard, and the total of their keys.
-func (d *dataset) parts(only int) (list []part, keys int, err error) {
+func (d *dataset) parts(only int) (list []part, keys int) {
 	for i, s := range d.shards {
-		dbs, err := databases(s.c, only)
-		if err != nil {
-			return nil, 0, s.wrap(err)
-		}
-		for _, db := range dbs {
-			list, keys = append(list, part{db, i}), keys+db.keys
+		for _, db := range s.databases {
+			if db.in(only) {
+				list, keys = append(list, part{db, i}), keys+db.keys
+			}
 		}
 	}
 	slices.SortStableFunc(list, func(a, b part) int { return a.number - b.number })
-	return list, keys, nil
+	return list, keys
+}
+
+// progressKeys is the number of keys between two reports of progress.
+const progressKeys = 256
+
+// each calls visit for the keys of one database or of all, and fails if it may have missed any. SCAN may give a key twice within a part.
+func (d *dataset) each(ctx context.Context, format RDBFormat, only int, progress func(done, total int),
+	visit func(part, RDBEntry) error) error {
+	parts, total := d.parts(only)
+	done := 0
+	count := func(p part, e RDBEntry) error {
+		if done++; done%progressKeys == 0 {
+			progress(min(done, total), total)
+		}
+		return cmp.Or(ctx.Err(), visit(p, e))
+	}
+	if d.scanned() {
+		for _, p := range parts {
+			if err := d.shards[p.shard].scan(p.number, func(e RDBEntry) error { return count(p, e) }); err != nil {
+				return err
+			}
+		}
+		return d.checkStable()
+	}
+	for i, s := range d.shards {
+		p := part{database{number: -1}, i}
+		err := s.readSnapshot(format, func(e RDBEntry) error {
+			if e.DB != p.number {
+				p.database = database{number: e.DB}
+				if at := slices.IndexFunc(s.databases, func(db database) bool { return db.number == e.DB }); at >= 0 {
+					p.database = s.databases[at]
+				}
+			}
+			if e.Function || !p.in(only) || !s.serves(e) {
+				return ctx.Err()
+			}
+			return count(p, e)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // functions returns the libraries of all shards as a FUNCTION DUMP payload, nil if there are none. Redis Cluster does not
 // keep them equal, so they are merged.
 func (d *dataset) functions(format RDBFormat) ([]byte, error) {
-	code := map[string]string{}
+	var all []string
+	byName := map[string]string{}
 	for _, s := range d.shards {
-		payload, err := s.functions()
-		if err != nil || len(d.shards) == 1 || d.slots == nil {
-			return payload, err
-		}
-		if payload == nil {
-			continue
-		}
-		list, err := s.c.Do("FUNCTION", "LIST", "WITHCODE")
+		sources, err := s.libraries(format)
 		if err != nil {
-			return nil, s.wrap(err)
+			return nil, err
 		}
-		for _, e := range list.Array() {
-			lib := respclient.Fields(e)
-			name, text := lib["library_name"].String(), lib["library_code"].String()
-			if other, ok := code[name]; ok && other != text {
+		for _, code := range sources {
+			name := libraryNameOf(code)
+			if other, ok := byName[name]; !ok {
+				all, byName[name] = append(all, code), code
+			} else if other != code {
 				return nil, s.wrap(fmt.Errorf("library %s differs between the primaries: load one version on all of them", name))
 			}
-			code[name] = text
+		}
+		if d.slots == nil {
+			break
 		}
 	}
-	if len(code) == 0 {
+	if len(all) == 0 {
 		return nil, nil
 	}
-	return format.DumpCode(slices.Sorted(maps.Values(code))), nil
+	return format.DumpCode(all), nil
+}
+
+// method ends the line that reports a copy.
+func (d *dataset) method() string {
+	if d.scanned() {
+		return " (by SCAN, not a snapshot)"
+	}
+	return ""
 }

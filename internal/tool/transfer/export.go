@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/evald/evald/internal/tool/remote"
 )
 
-// Run writes the keys and libraries of a server to the file at path, which appears only once it is complete. It fails if slots
-// move meanwhile.
+// Run writes the keys and libraries of a server to the file at path, which appears only once it is complete. It fails if it
+// could have missed a key.
 func (o Export) Run(ctx context.Context, from Server, path string) error {
 	newWriter := o.Format.Write
 	if o.For == "valkey" {
@@ -35,11 +36,21 @@ func (o Export) Run(ctx context.Context, from Server, path string) error {
 	}
 	defer src.close()
 	x := exporter{Export: o, src: src}
-	if err := files.Replace(path, func(f *os.File) error { return x.write(newWriter(f), from.DB) }); err != nil {
+	var warnings bytes.Buffer // the connections may not outlast the export
+	warnOfIndexes(&warnings, src)
+	warnOfUnexportedJobs(&warnings, src)
+	err = files.Replace(path, func(f *os.File) error {
+		if !o.Scan {
+			if err := src.takeSnapshots(ctx, filepath.Dir(path), o.Output); err != nil {
+				return err
+			}
+		}
+		return x.write(ctx, newWriter(f), from.DB)
+	})
+	if err != nil {
 		return err
 	}
-	warnOfIndexes(o.Err, src)
-	warnOfUnexportedJobs(o.Err, src)
+	_, _ = warnings.WriteTo(o.Err)
 	if x.moduleKey != nil && o.For != "" {
 		fmt.Fprintf(o.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}
@@ -59,7 +70,7 @@ func (o Export) Run(ctx context.Context, from Server, path string) error {
 	if n := src.missing.Len(); n > 0 {
 		fmt.Fprintf(o.Err, "PARTIAL export, which lacks the keys of %d slots [%v]\n", n, src.missing)
 	}
-	_, err = fmt.Fprintf(o.Out, "%s: %d keys, RDB version %d\n", path, x.keys, x.version)
+	_, err = fmt.Fprintf(o.Out, "%s: %d keys, RDB version %d%s\n", path, x.keys, x.version, src.method())
 	return err
 }
 
@@ -113,7 +124,7 @@ func (x *exporter) functions(w RDBWriter) error {
 }
 
 // write writes the whole file, or one database without the function libraries.
-func (x *exporter) write(w RDBWriter, only int) error {
+func (x *exporter) write(ctx context.Context, w RDBWriter, only int) error {
 	w.Aux("redis-ver", x.src.shards[0].version)
 	w.Aux("redis-bits", "64")
 	w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
@@ -125,30 +136,30 @@ func (x *exporter) write(w RDBWriter, only int) error {
 	if err := x.functions(w); err != nil {
 		return err
 	}
-	parts, total, err := x.src.parts(only)
-	if err != nil {
-		return err
-	}
-	progress := func() { x.Progress("export", min(x.keys, total), total) }
-	for _, p := range parts {
-		w.SelectDB(p.number, uint64(p.keys), uint64(p.expiring))
-		seen := newKeySet()
-		if err := x.src.shards[p.shard].scan(p.number, func(e RDBEntry) error { return x.entry(w, e, seen) }, progress); err != nil {
-			return err
+	var current *part
+	var seen *keySet
+	progress := func(done, total int) { x.Progress("export", done, total) }
+	err := x.src.each(ctx, x.Format, only, progress, func(p part, e RDBEntry) error {
+		if current == nil || p != *current {
+			w.SelectDB(p.number, uint64(p.keys), uint64(p.expiring))
+			current, seen = &part{p.database, p.shard}, newKeySet()
 		}
-	}
-	if err := x.src.checkStable(); err != nil {
+		if x.src.scanned() && !seen.add(e.Key) { // SCAN may give a key twice, but Redis refuses a file that has it twice
+			return nil
+		}
+		return x.entry(w, e)
+	})
+	if err != nil {
 		return err
 	}
 	x.version, err = w.Close()
 	return err
 }
 
-// entry writes a key, unless it is left out. SCAN may give a key twice, but Redis refuses a file that has it twice, so seen
-// has the database's earlier keys.
-func (x *exporter) entry(w RDBWriter, e RDBEntry, seen *keySet) error {
-	if !seen.add(e.Key) {
-		return nil
+// entry writes a key, unless it is left out.
+func (x *exporter) entry(w RDBWriter, e RDBEntry) error {
+	if err := x.loadable(e); err != nil {
+		return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
 	}
 	if bytes.HasPrefix(e.Payload, []byte{rdbModuleType}) {
 		key := subject{key: string(e.Key), db: e.DB}
@@ -162,21 +173,21 @@ func (x *exporter) entry(w RDBWriter, e RDBEntry, seen *keySet) error {
 		return nil
 	}
 	x.keys++
-	if err := x.key(w, e); err != nil {
+	if err := w.Key(e.Key, e.ExpireAt, e.Payload); err != nil {
 		return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
 	}
 	return nil
 }
 
-// key writes a key, unless evald could not load it again. The user who exports one database may be denied the libraries,
+// loadable fails if evald could not load a key again. The user who exports one database may be denied the libraries,
 // so a type that is unknown then passes.
-func (x *exporter) key(w RDBWriter, e RDBEntry) error {
+func (x *exporter) loadable(e RDBEntry) error {
 	if x.check != nil {
 		if err := x.check(e.Payload); err != nil && !(x.oneDB && errors.Is(err, errors.ErrUnsupported)) {
 			return fmt.Errorf("the file could not be loaded, so repair or delete this key: %w", err)
 		}
 	}
-	return w.Key(e.Key, e.ExpireAt, e.Payload)
+	return nil
 }
 
 // leaveOut handles a key that the server named by --for cannot load.

@@ -156,7 +156,9 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 			expired++
 			return nil
 		case k.Adjust != nil:
-			k.Adjust(&e)
+			if err := k.Adjust(&e); err != nil {
+				return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
+			}
 		}
 		return t.key(e)
 	})

@@ -1,11 +1,13 @@
 package transfer
 
-// This file is the source side of a live copy. It reads the keys of a server by SCAN, each with DUMP and
-// its expiry.
+// This file is the source side of a live copy. It connects to one server, and reads its keys by SCAN, each with DUMP and
+// its expiry, unless it has a snapshot (snapshot.go).
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,19 +16,35 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // source reads a server.
 type source struct {
-	c        *respclient.Client
-	addr     string
-	db       int    // the selected database
-	runID    string // identifies this run of the server: cursors do not survive it
-	version  string // of Redis, as far as it says so
-	absolute bool   // it knows PEXPIRETIME (Redis 7.0)
-	sharded  bool   // it has only a part of the keys
-	evald    bool
+	c          *respclient.Client
+	addr       string
+	db         int    // the selected database
+	runID      string // of the process that runs the commands
+	dialled    string // the run_id at addr, which differs on a Raft follower
+	leader     string // the address of the Raft leader; "" without Raft
+	leadership string // see remote.Ask.Leadership: cursors may not survive a change
+	version    string // of Redis, as far as it says so
+	absolute   bool   // it knows PEXPIRETIME (Redis 7.0)
+	sharded    bool   // it has only a part of the keys
+	evald      bool
+
+	// As of the connection's start:
+	loading   bool
+	databases []database
+	now       int64 // Unix ms; 0 if it does not tell
+	position  redisrepl.Position
+
+	owned    *slots.Set // of a node of a Redis Cluster
+	snapshot *os.File   // nil: it is read by SCAN
 }
 
 // database is one database in INFO keyspace.
@@ -38,19 +56,53 @@ type database struct {
 // scanCount is the approximate number of keys in a page.
 const scanCount = 256
 
-func newSource(c *respclient.Client, addr string) (*source, error) {
-	s := &source{c: c, addr: addr}
-	info, err := remote.ReadInfo(c, "server")
+// errFollower says that the connection shows a Raft follower's INFO, which may lack databases.
+var errFollower = errors.New("it is a Raft follower, and does not pass INFO on to its leader")
+
+// describe asks the server what it is.
+func (s *source) describe() error {
+	info, err := remote.ReadInfo(s.c)
 	if err != nil {
-		return nil, s.wrap(err)
+		return err
+	}
+	s.dialled = info["run_id"]
+	// On a Raft node this read also waits for a leader that has all acknowledged writes, and makes a follower proxy the connection.
+	_, err = s.c.Do("PEXPIRETIME", "")
+	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); !s.absolute && !remote.Refused(err) {
+		return err
+	}
+	if info["leader"] != "" {
+		if info, err = s.reachLeader(); err != nil {
+			return err
+		}
 	}
 	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], remote.IsRedisCluster(info)
-	s.evald = info["evald_version"] != ""
-	_, err = c.Do("PEXPIRETIME", "")
-	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); s.absolute || remote.Refused(err) {
-		return s, nil
+	s.evald, s.databases, s.now = info["evald_version"] != "", databasesIn(info), info.Int("server_time_usec")/1000
+	s.loading = info["loading"] == "1"
+	s.position = redisrepl.Position{ID: info["master_replid"], Offset: info.Int("master_repl_offset")}
+	ask := remote.AskOn(s.c)
+	ask.NoTouch()
+	s.leadership, err = ask.Leadership()
+	if err == nil && !strings.HasPrefix(s.leadership, s.runID) {
+		return remote.ErrLeaderChanged
 	}
-	return nil, s.wrap(err)
+	return err
+}
+
+// reachLeader returns the INFO of the Raft leader, and sets its address.
+func (s *source) reachLeader() (reply.Info, error) {
+	if _, err := s.c.Do("DBSIZE"); err != nil && !strings.HasPrefix(err.Error(), "NOPERM") {
+		return nil, err
+	}
+	info, err := remote.ReadInfo(s.c)
+	if s.leader = cmp.Or(remote.RaftLeader(info), remote.ParseAddr(s.addr, info["leader"])); err != nil || remote.RaftLeader(info) == "" {
+		return info, err
+	}
+	_, _ = s.c.Do("CLIENT", "CAPA", "leader") // INFO shows whether that has worked
+	if info, err = remote.ReadInfo(s.c); err == nil && remote.RaftLeader(info) != "" {
+		err = errFollower
+	}
+	return info, err
 }
 
 func (s *source) wrap(err error) error {
@@ -60,26 +112,38 @@ func (s *source) wrap(err error) error {
 	return fmt.Errorf("%s: %w", s.addr, err)
 }
 
-// databases returns the databases that have keys, in order. If only is not AllDatabases, it returns only
-// that one.
-func databases(c *respclient.Client, only int) ([]database, error) {
-	info, err := remote.ReadInfo(c, "keyspace")
-	if err != nil {
-		return nil, err
-	}
-	var out []database
+// databasesIn returns the databases that have keys, in order.
+func databasesIn(info reply.Info) (list []database) {
 	for number, db := range info.Databases() {
-		if only == AllDatabases || only == number {
-			out = append(out, database{number: number, keys: int(db.Int("keys")), expiring: int(db.Int("expires"))})
-		}
+		list = append(list, database{number: number, keys: int(db.Int("keys")), expiring: int(db.Int("expires"))})
 	}
-	slices.SortFunc(out, func(a, b database) int { return a.number - b.number })
-	return out, nil
+	slices.SortFunc(list, func(a, b database) int { return a.number - b.number })
+	return list
 }
 
-// functions returns the payload of FUNCTION DUMP. It returns nil if there are no functions, or if the
-// server does not know the command.
-func (s *source) functions() ([]byte, error) {
+func (d database) in(only int) bool { return only == AllDatabases || only == d.number }
+
+// libraries returns the code of the function libraries.
+func (s *source) libraries(format RDBFormat) (sources []string, err error) {
+	add := func(payload []byte) error {
+		list, err := rdb.DecodeFunctions(payload)
+		for _, code := range list {
+			sources = append(sources, string(code))
+		}
+		if err != nil {
+			return s.wrap(fmt.Errorf("%s: %w", subject{function: true}, err))
+		}
+		return nil
+	}
+	if s.snapshot != nil {
+		err = s.readSnapshot(format, func(e RDBEntry) error {
+			if !e.Function {
+				return errEnough
+			}
+			return add(e.Payload)
+		})
+		return sources, err
+	}
 	const footer = 10 // without libraries the payload has only its footer
 	v, err := s.c.Do("FUNCTION", "DUMP")
 	switch {
@@ -87,10 +151,10 @@ func (s *source) functions() ([]byte, error) {
 		return nil, nil
 	case err != nil:
 		return nil, s.wrap(err)
-	case len(v.Bytes()) <= footer:
-		return nil, nil
+	case len(v.Bytes()) > footer:
+		err = add(v.Bytes())
 	}
-	return v.Bytes(), nil
+	return sources, err
 }
 
 func (s *source) selectDB(db int) error {
@@ -101,12 +165,11 @@ func (s *source) selectDB(db int) error {
 	return nil
 }
 
-// scan selects a database and calls visit for each of its keys, and afterPage between the steps of SCAN. A key may come twice.
-func (s *source) scan(db int, visit func(RDBEntry) error, afterPage func()) error {
+// scan selects a database and calls visit for each of its keys. A key may come twice.
+func (s *source) scan(db int, visit func(RDBEntry) error) error {
 	err := s.selectDB(db)
 	for cursor, more := scanStart, true; more && err == nil; more = cursor != scanStart {
 		cursor, err = s.page(cursor, visit)
-		afterPage()
 	}
 	return err
 }
@@ -118,11 +181,11 @@ func (s *source) page(cursor string, visit func(RDBEntry) error) (next string, e
 	if err != nil {
 		return "", s.wrap(err)
 	}
-	reply := v.Array()
-	if len(reply) != 2 {
+	page := v.Array()
+	if len(page) != 2 {
 		return "", s.wrap(errors.New("malformed reply to SCAN"))
 	}
-	keys := reply[1].Array()
+	keys := page[1].Array()
 	for _, k := range keys {
 		s.c.Send("DUMP", k.String())
 		if s.absolute {
@@ -146,7 +209,7 @@ func (s *source) page(cursor string, visit func(RDBEntry) error) (next string, e
 			return "", err
 		}
 	}
-	return reply[0].String(), nil
+	return page[0].String(), nil
 }
 
 // entry receives the replies for a key. ok is false if the key no longer exists.

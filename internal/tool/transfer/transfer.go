@@ -1,8 +1,8 @@
 // Package transfer moves keys and function libraries between RDB files and running servers: it is `evald import` and `evald export`.
 //
-// A running server is read with SCAN and DUMP, so the result is no snapshot, and is written with pipelined RESTORE. It may be
+// A running server is read from its snapshot, or else with SCAN and DUMP, and is written with pipelined RESTORE. It may be
 // evald, Redis or Valkey. An import reads its source twice: the first pass checks every value, so that a corrupt or unsupported
-// one is found while the target is still unchanged. The caller's goroutine does all the work.
+// one is found while the target is still unchanged. The caller's goroutine does all the work, except for receiving snapshots.
 package transfer
 
 import (
@@ -43,11 +43,12 @@ type Import struct {
 	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
 	Now             int64  // Unix time of the target in ms, if its clock is not the real one
 
-	Adjust func(*RDBEntry) // if set, File passes it each key before it is written
+	Adjust func(*RDBEntry) error // if set, File passes it each key before it is written
 
 	CheckOnly  bool   // File stops after the first pass
 	SinglePass bool   // Copy omits the first pass
-	Resume     string // the file in which Copy keeps its progress; "" for none
+	Scan       bool   // Copy asks for no snapshot
+	Resume     string // the file in which Copy keeps its progress; "" for none. It implies Scan
 }
 
 // An Export says how to write an RDB file. Run writes it.
@@ -58,6 +59,7 @@ type Export struct {
 	SkipUnsupported bool   // leave out the keys that For cannot load, instead of failing
 	Replace         bool   // overwrite the file
 	Partial         bool   // leave out the shards that are down
+	Scan            bool   // ask for no snapshot
 }
 
 // errInterrupted replaces whatever error the end of the context has caused, such as a closed connection.

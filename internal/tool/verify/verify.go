@@ -353,6 +353,7 @@ func (v *Verifier) Finish() (*Report, error) {
 		} else {
 			s.monitor.conn.Close()
 		}
+		_, _ = s.Do("CLIENT", "NO-TOUCH", "ON") // the server may have others' keys. Redis 7.0 refuses it
 	}
 	for side, s := range v.Servers {
 		info, err := s.Info()

@@ -14,6 +14,7 @@ type Node struct {
 	ID        string
 	Host      string // without brackets; "" if the node does not know its own address
 	Port, Bus int    // for clients, and for other nodes
+	Epoch     uint64 // of its claim to its slots
 	Failed    bool
 	Myself    bool     // it is the node that has replied
 	Slots     []string // each a number or a range
@@ -34,6 +35,7 @@ func ParseNodes(text string) (nodes []Node, err error) {
 		colon := strings.LastIndexByte(addr, ':')
 		n.Host = strings.Trim(addr[:max(0, colon)], "[]")
 		n.Bus, _ = strconv.Atoi(bus)
+		n.Epoch, _ = strconv.ParseUint(words[6], 10, 64)
 		if n.Port, err = strconv.Atoi(addr[colon+1:]); err != nil {
 			return nil, fmt.Errorf("CLUSTER NODES has an unexpected address: %.100q", words[1])
 		}

@@ -19,8 +19,8 @@ func TestParseInfo(t *testing.T) {
 func TestParseNodes(t *testing.T) {
 	got, err := ParseNodes("a ::1:7000@17000,name myself,master - 0 0 1 connected 0-5 [6->-b] 7\n" +
 		"b :0@0 slave,fail a 0 0 1 disconnected\nc 10.0.0.3:7000@17000 master,fail? - 0 0 1 connected 8\n")
-	want := []Node{{"a", "::1", 7000, 17000, false, true, []string{"0-5", "7"}, true}, {"b", "", 0, 0, true, false, []string{}, false},
-		{"c", "10.0.0.3", 7000, 17000, false, false, []string{"8"}, false}}
+	want := []Node{{"a", "::1", 7000, 17000, 1, false, true, []string{"0-5", "7"}, true}, {"b", "", 0, 0, 1, true, false, []string{}, false},
+		{"c", "10.0.0.3", 7000, 17000, 1, false, false, []string{"8"}, false}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
