@@ -55,24 +55,19 @@ func NewFullSync(conn net.Conn, evald bool, log io.Writer) (*FullSync, error) {
 	if accepts("rdb-only", "1") {           // the server buffers no writes for this client, so no output limit ends a long transfer
 		s.replicates = true
 	}
-	// INFO lists this client as a replica, and a Sentinel remembers each for ever, unless its address is invalid.
-	hidden := accepts("listening-port", "-1") || accepts("ip-address", "")
-	if lost != nil {
-		return nil, s.failure(lost)
-	}
-	if !hidden {
-		s.warnOfSentinel(c, log)
-	}
-	return s, nil
-}
-
-func (s *FullSync) warnOfSentinel(c *respclient.Client, log io.Writer) {
-	if v, err := c.Do("PUBSUB", "CHANNELS", "__sentinel__:hello"); err != nil || len(v.Array()) > 0 {
+	// INFO lists this client as a replica, and a Sentinel remembers each for ever, unless its address is invalid. Other readers of INFO
+	// may not expect such an address, so it is only given if a Sentinel may be there.
+	hello, err := c.Do("PUBSUB", "CHANNELS", "__sentinel__:hello")
+	if watched := err != nil || len(hello.Array()) > 0; watched && !accepts("listening-port", "-1") && !accepts("ip-address", "") {
 		s.warn = func() {
 			fmt.Fprintf(log, "warning: a Sentinel that watches %s may now list a dead replica with port 0. To remove it, "+
 				"send SENTINEL RESET * to each Sentinel, 30 s apart\n", s.conn.RemoteAddr())
 		}
 	}
+	if lost != nil {
+		return nil, s.failure(lost)
+	}
+	return s, nil
 }
 
 // failure classifies an error that has come instead of a reply. A proxy closes the connection at a command that it does not know. If the
