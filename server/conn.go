@@ -20,19 +20,20 @@ import (
 type connFlags uint32
 
 const (
-	closeAfter  connFlags = 1 << iota // close when all replies are sent
-	closed                            // gone
-	dirtyOut                          // on the loop's list of connections with new output
-	wantWrite                         // the socket was full: the poller watches for room
-	isResumed                         // on the list clients.resumed
-	holding                           // on the list of connections with held replies
-	isPreempted                       // its script is preempted, see sched_preempt.go
-	isLagging                         // its next command waits until it has taken replies
-	hungUp                            // has gone, but commands that it has sent still run
-	isSlow                            // its last command took long, or takes long to arrive, or it sends very many
-	isBulk                            // a large command is arriving: see sched_throttle.go
-	isMuted                           // the reply of its running command may be dropped, so its messages are kept apart
-	metFollower                       // it ran a command here before this node won its latest election: see dismissClients
+	closeAfter    connFlags = 1 << iota // close when all replies are sent
+	closed                              // gone
+	dirtyOut                            // on the loop's list of connections with new output
+	wantWrite                           // the socket was full: the poller watches for room
+	isResumed                           // on the list clients.resumed
+	holding                             // on the list of connections with held replies
+	isPreempted                         // its script is preempted, see sched_preempt.go
+	isLagging                           // its next command waits until it has taken replies
+	hungUp                              // has gone, but commands that it has sent still run
+	isSlow                              // its last command took long, or takes long to arrive, or it sends very many
+	isBulk                              // a large command is arriving: see sched_throttle.go
+	isMuted                             // the reply of its running command may be dropped, so its messages are kept apart
+	metFollower                         // it ran a command here before this node won its latest election: see dismissClients
+	gotRedirected                       // it has been sent the invalidations of another client
 )
 
 // conn joins a client's session with its transport, and has what the loop needs to schedule its commands. State that the client sets up
@@ -141,6 +142,7 @@ func (c *conn) sessionChanged() {
 // release removes a connection that is being closed from every subsystem.
 func (s *Server) release(c *conn) {
 	s.forget(c)
+	s.pushes.noteClose(c)
 	if c.isReplica() {
 		s.repl.Forget(c.replica)
 	}

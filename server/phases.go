@@ -51,6 +51,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 		s.live.phase(),
+		s.pushes.lossPhase(),
 
 		// A shutdown ends here, so that the last turn starts no script that it would have to stop.
 		{in: always, step: s.drain, deadline: func() int64 { return s.dueSoon(false, s.ending.draining) }},

@@ -22,6 +22,8 @@ type outbox struct {
 	running *running
 	group   *groupStream
 
+	lost map[uint64]bool // IDs of closed clients that may have missed a redirected invalidation: see push_redirect.go
+
 	pushes // exchanged while a unit is preempted
 }
 
@@ -35,7 +37,7 @@ type pushes struct {
 // push is one message for one client.
 type push struct {
 	c                *conn
-	kind             string // the first word of a message or of a command for another node; or invalidate, flush or overflow
+	kind             string // the first word of a message or of a command for another node; or invalidate, flush, broken or overflow
 	pattern          string // pmessage: the pattern; invalidate: the prefix of a broadcast client
 	channel, payload []byte
 	keys             [][]byte // invalidate: the keys
@@ -193,6 +195,8 @@ func (o *outbox) write(p *push, seq uint64) {
 		o.writeInvalidation(p.c, p.keys, seq)
 	case "flush":
 		o.writeInvalidation(p.c, nil, seq)
+	case "broken":
+		p.c.reportBrokenRedirect()
 	default:
 		w.Push(3)
 		w.BulkString(p.kind)
@@ -245,48 +249,3 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	l.tell(invalidation{c: c, prefix: prefix, key: unsafe.String(unsafe.SliceData(key), len(key))}, p)
 }
 
-// writeInvalidation writes an invalidation to c, or to the client that c redirects to. It is held until
-// turn seq is durable. Without keys it stands for all keys.
-func (o *outbox) writeInvalidation(c *conn, keys [][]byte, seq uint64) {
-	to := c
-	if t := c.Tracking; t != nil && t.Redirect != 0 {
-		if to = o.clients.byID[t.Redirect]; to == nil {
-			if !t.Broken && c.out.Writer().RESP3 {
-				c.out.Writer().Push(2)
-				c.out.Writer().BulkString("tracking-redir-broken")
-				c.out.Writer().Int(int64(t.Redirect))
-			}
-			t.Broken = true
-			return
-		}
-	}
-	if to != c {
-		if saved := to.keepApart(); saved != nil {
-			defer to.out.Resume(saved)
-		}
-	}
-	w, from := to.out.Writer(), to.out.Mark()
-	to.out.Limit(o.clients.outputRoom(to))
-	switch {
-	case w.RESP3:
-		w.Push(2)
-		w.BulkString("invalidate")
-	case to != c && to.Subs != nil && to.subscribed(invalidations):
-		w.Push(3)
-		w.BulkString("message")
-		w.BulkString(invalidations)
-	default:
-		return // RESP2 has no messages for a client without redirection
-	}
-	if keys == nil {
-		w.NilArray()
-	} else {
-		w.Array(len(keys))
-	}
-	for _, k := range keys {
-		w.Bulk(k)
-	}
-	to.out.Exempt(from)
-	o.gate.hold(to, from, seq)
-	o.clients.wrote(to)
-}

@@ -92,7 +92,7 @@ func (tr *tracker) parse(x *command.Ctx) (t session.Tracking, err error) {
 			if err != nil {
 				return t, err
 			}
-			if !x.Client.(*conn).sees(tr.clients.byID[uint64(id)]) {
+			if !x.Client.(*conn).sees(tr.clients.redirectTarget(uint64(id))) {
 				return t, command.Error("ERR The client ID you want redirect to does not exist")
 			}
 			t.Redirect = uint64(id)
