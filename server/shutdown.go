@@ -57,6 +57,9 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	if s.preempt.depth > 0 && !seen["nosave"] {
 		panic(engine.Conflict{}) // it waits for the script
 	}
+	if seen["save"] && !seen["force"] && s.saving.noSave != "" {
+		return s.saving.refusal()
+	}
 	if seen["save"] && s.opts.RDBFile && s.saving.complete() {
 		if err := s.saving.saveInCommand(); err != nil && !seen["force"] {
 			return command.Error("ERR Errors trying to SHUTDOWN. Check logs.")

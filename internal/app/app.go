@@ -234,19 +234,10 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 		return shard.serveAlone(ctx, so, start)
 	}
 	err := server.Run(ctx, so)
-	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !asksForDurability(start) {
-		// Many a redis-server may run in one folder, and test libraries start them so. Which of them has left its data there is chance.
-		so.Log.Warn("Another server owns the data directory, so this one keeps nothing on disk. Set a different dir to enable persistence")
-		so.OpenStore, so.RDBFile, so.NoSave = nil, false, "another server owns the data directory"
-		return server.Run(ctx, so)
+	if errors.Is(err, persistence.ErrInUse) && o.AsRedis { // several redis-servers can share a directory
+		return fmt.Errorf("%w. Give each server its own --dir, or use --save '' --appendonly no for one that keeps no data", err)
 	}
 	return err
-}
-
-// asksForDurability reports whether a redis-server command line says anything about keeping data.
-func asksForDurability(start *config.Table) bool {
-	return start.AppendOnly || start.Save != "" || start.Find("dir").Given || start.Find("dbfilename").Given ||
-		start.Find("appendfsync").Given || start.Archive.URL != ""
 }
 
 // openTraces begins to send slow scripts to the collector that the parameters name, if they name one.
