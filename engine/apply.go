@@ -164,6 +164,9 @@ func (a *Applier) Delete(key []byte) {
 	case rowHeader:
 		a.fail(key, a.dropHeader(key))
 	case rowState:
+		if string(key) == originRow { // Repair: its first commit has failed
+			a.ks.applyOrigin(nil)
+		}
 		a.fail(key, a.ks.applyPin(key, false))
 	default:
 		a.named(key, nil, false)
@@ -213,6 +216,8 @@ func (a *Applier) state(key, value []byte) error {
 		return a.ks.applyOwnership(value)
 	case linkRow:
 		return a.ks.applyLink(value)
+	case originRow:
+		a.ks.applyOrigin(value)
 	case formatRow:
 		a.ks.applyFormat(value)
 	case string(swapRow):

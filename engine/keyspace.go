@@ -142,7 +142,8 @@ type Keyspace struct {
 	// expiry is paused.
 	Watched bool
 
-	link, storedLink Link
+	link, storedLink     Link
+	origin, storedOrigin string
 
 	ownership, storedOwnership *Ownership
 	shard                      *slotIndex // nil without ownership

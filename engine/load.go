@@ -103,6 +103,8 @@ func (l *Loader) state(key, value []byte) error {
 		return ks.applyOwnership(value)
 	case linkRow:
 		return ks.applyLink(value)
+	case originRow:
+		ks.applyOrigin(value)
 	case formatRow:
 		ks.applyFormat(value)
 	case string(swapRow):

@@ -12,6 +12,7 @@ import (
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
 //	"!pin" db u8, key                      the key is never evicted, see protect.go
 //	"!link"                                the position in the stream of a Redis primary, see link.go
+//	"!origin"                              where the data came from, see origin.go
 //	"!slots"                               the slots of a shard, see ownership.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
 //	'k' 255, slot u16, queue, key          a record of the hidden database, see hidden.go
@@ -156,6 +157,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.encodePatches(w)
 		ks.encodeChunks(w)
 		ks.encodeLink(w)
+		ks.encodeOrigin(w)
 		ks.encodeOwnership(w)
 		ks.encodeFormat(w)
 		w.Set(stateRow, ks.stateValue())

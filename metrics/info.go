@@ -243,6 +243,8 @@ func fields() []field {
 		{info: "feed_lag_bytes", name: "feed_lag_bytes", help: "Bytes that the slowest Redis replica has not acknowledged."},
 		{info: "feed_backlog_bytes", name: "feed_backlog_bytes", help: "Memory of the replication backlog."},
 		{info: "feed_dropped_replicas", name: "feed_dropped_replicas_total", help: "Redis replicas dropped for lag, silence or a failed snapshot."},
+		{info: "feed_refused_replicas", name: "feed_refused_replicas",
+			help: "Replicas that are refused a full sync, because this server may have lost its data."},
 		{info: "feed_whole_keys", name: "feed_whole_keys_total",
 			help: "Large collections that were sent whole to Redis replicas, instead of their changes."},
 		{info: "sync_full", name: "feed_syncs_total", label: "kind", value: "full", help: "Syncs of Redis replicas."},

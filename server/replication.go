@@ -128,6 +128,7 @@ type replicaConn conn
 
 func (c *replicaConn) Client() command.Client         { return (*conn)(c) }
 func (c *replicaConn) Addr() string                   { return c.Session.Addr }
+func (c *replicaConn) UserName() string               { return c.User.Name }
 func (c *replicaConn) DB() *engine.DB                 { return c.Session.DB }
 func (c *replicaConn) Replica() **replication.Replica { return &c.replica }
 func (c *replicaConn) Protect()                       { c.NoEvict = true }

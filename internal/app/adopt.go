@@ -114,7 +114,8 @@ var encoding = regexp.MustCompile(`^(hash|set|zset|list)-max-|^stream-node-|^hll
 func importInto(ctx context.Context, dir, file string, so server.Options, start *config.Table) error {
 	const socket = unfinished + "/socket" // the whole path could be too long for one
 	parameters := map[string]string{"appendfsync": "no", "max-unit-bytes": "0",
-		"proto-max-bulk-len": "1000gb", "client-query-buffer-limit": "1000gb"}
+		"proto-max-bulk-len": "1000gb", "client-query-buffer-limit": "1000gb",
+		"repl-protect-replicas": "no"} // the store is not new: it continues the data of Redis, whose replicas may follow it
 	for _, p := range start.All() {
 		if p.Name == "databases" || encoding.MatchString(p.Name) {
 			parameters[p.Name] = p.Value.String()

@@ -17,7 +17,7 @@ type Replication struct {
 	AnnounceIP          string
 	AnnouncePort        int
 	ReplicaLacks        string // words for rdb.FileWriter.Lacks
-	ServeStale          bool
+	ServeStale, Protect bool
 }
 
 func redisReplication(r *Replication) []Parameter {
@@ -39,6 +39,8 @@ func redisReplication(r *Replication) []Parameter {
 			Summary: "Seconds of silence that end the connection to a primary or a Redis replica."},
 		{Name: "repl-replica-lacks", Default: "", Value: List{&r.ReplicaLacks, checkFeatures},
 			Summary: "What Redis replicas cannot load: any of " + features + ". A full sync that needs it is refused. An extension."},
+		{Name: "repl-protect-replicas", Default: "yes", Value: Bool{&r.Protect},
+			Summary: "Refuses a full sync by which a primary that has lost its data would empty a replica. An extension."},
 		{Name: "replica-announce-ip", Alias: "slave-announce-ip", Default: "", PerNode: true, Value: Text{&r.AnnounceIP},
 			Summary: "The address at which the primary reaches this server for FAILOVER, if NAT changes it."},
 		{Name: "replica-announce-port", Alias: "slave-announce-port", Default: "0", PerNode: true,

@@ -58,7 +58,7 @@ func (s *Session) fullSync(r *bufio.Reader, at Position) error {
 		return fmt.Errorf("the primary's RDB file was not loaded: %w", err)
 	}
 	s.phase.Store("loading")
-	s.deliver(&Batch{Step: BeginLoad, Units: []Unit{{Commands: [][][]byte{
+	s.deliver(&Batch{Step: BeginLoad, Position: at, Units: []Unit{{Commands: [][][]byte{
 		{[]byte("FUNCTION"), []byte("RESTORE"), libraries, []byte("FLUSH")}, {[]byte("FLUSHALL")},
 	}}}})
 	if err := s.load(file); err != nil {

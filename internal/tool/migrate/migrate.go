@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -171,11 +172,17 @@ func (m *Migration) link() error {
 	if err := authorize(m.To, m.From); err != nil {
 		return err
 	}
-	to, err := m.To.role()
-	if err == nil {
-		err = m.To.run("REPLICAOF", host, port)
-	}
+	from, to, err := m.roles()
 	if err != nil {
+		return err
+	}
+	if _, protects := from.fields["feed_refused_replicas"]; protects && to.id != "" && (to.primary == "" || m.Replace) {
+		// The preflight has found To empty, or its data may be replaced.
+		if err := m.From.run("REPLCONF", redisrepl.OverwriteOption, to.id); err != nil {
+			return err
+		}
+	}
+	if err := m.To.run("REPLICAOF", host, port); err != nil {
 		return err
 	}
 	m.demoted = to.primary == ""
@@ -248,6 +255,8 @@ func progress(from, to role) (state string, syncing bool) {
 		return fmt.Sprintf("full sync: loaded %s of %s keys", f["link_loaded_keys"], f["link_sync_keys"]), true
 	case f["master_sync_in_progress"] == "1":
 		return "full sync: in progress", true
+	case from.fields.number("feed_refused_replicas") > 0:
+		return "the primary refuses a full sync, because it may have lost its data: see its log", false
 	}
 	return "connecting: " + cmp.Or(to.fields["link_error"], "waiting for the primary"), false
 }

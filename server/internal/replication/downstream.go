@@ -41,6 +41,8 @@ type downstream struct {
 	nextFile     chan tempFile // nil: none is being created
 	snapshots    sync.WaitGroup
 	nextSnapshot int64 // uptime before which none begins
+	refused      []refusal
+	overwrite    string // the replication ID of a server that `evald migrate` is about to make a replica
 
 	fullSyncs, partialSyncs, refusedSyncs, dropped, sentBytes, wholeKeys uint64
 }
@@ -64,11 +66,12 @@ type Replica struct {
 	host                   string
 	port                   int
 	dialect                rdb.Dialect
-	evald, psync           bool
+	evald, psync, psync2   bool
 	rdbOnly, librariesOnly bool
 	patches                bool // it has redisrepl.PatchCapability
 	records                bool // it wants jobs, dead letters and call ids
 
+	empty       chan error // gets the answer of askIfEmpty; nil: its full sync may begin
 	snapshot    *snapshot
 	sent, acked int64 // offsets; acked is -1 before the first ACK
 	synced      int64 // offset that is on its disk; -1 before the first FACK
@@ -111,6 +114,7 @@ func (r *Replicator) replconf(x *command.Ctx) error {
 			}
 		case "capa":
 			p.evald = p.evald || value == "evald"
+			p.psync2 = p.psync2 || value == "psync2"
 			p.patches = p.patches || value == redisrepl.PatchCapability
 		case "version": // only Valkey and evald send it
 			if !p.evald {
@@ -119,6 +123,8 @@ func (r *Replicator) replconf(x *command.Ctx) error {
 		case redisrepl.RecordsOption:
 			valid = value == "1"
 			p.records = valid
+		case redisrepl.OverwriteOption:
+			r.down.overwrite = value
 		case "rdb-only":
 			p.rdbOnly, valid = value == "1", value == "0" || value == "1"
 		case "rdb-filter-only":
@@ -166,6 +172,9 @@ func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
 		if id != "?" {
 			d.refusedSyncs++
 		}
+		if d.mayLoseData(p, id, next) {
+			d.askIfEmpty(p)
+		}
 		d.attach(p, queuedForSync)
 	}
 	return nil
@@ -179,6 +188,7 @@ func (d *downstream) suits(p *Replica, next int64) bool {
 // join prepares the stream for a replica that begins a full sync. All replicas share the stream, so the first one that takes
 // no patches ends them for good: from then on the others get values whose bytes may differ from this server's.
 func (d *downstream) join(p *Replica) {
+	d.enroll(p)
 	if d.backlog == nil || p.patches && !d.encoder.Patches && len(d.all) == 1 {
 		d.start(1) // a replica that is still loading acknowledges 0
 		d.encoder.Patches = p.patches
@@ -213,10 +223,9 @@ func (d *downstream) resume(x *command.Ctx, offset int64) {
 	d.Log.Info("Replica connected", "replica", p.addr(), "sync", "partial", "offset", offset)
 }
 
-// start begins a stream with a new ID, which no earlier run or leader can have used for other data.
+// start begins a stream with a new ID.
 func (d *downstream) start(offset int64) {
-	id := fmt.Sprintf("%016x%016x%08x", d.KS.Random(), d.KS.Random(), uint32(d.KS.Random()))
-	d.backlog, d.marks = &redisrepl.Backlog{ID: id, Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
+	d.backlog, d.marks = &redisrepl.Backlog{ID: d.newStreamID(), Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
 	d.feed, d.encoder, d.pinged = d.KS.NewFeed(), redisrepl.NewEncoder(), d.Clock.Uptime
 	d.recordsFrom, d.patchesUntil = noRecords, 0
 	d.CollectMessages(true)
@@ -249,7 +258,9 @@ func (r *Replicator) Forget(p *Replica) {
 	if p.snapshot != nil {
 		go p.snapshot.file.Close() // which also stops its writer
 	}
-	d.Log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
+	if p.empty == nil { // a refused one comes every second
+		d.Log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
+	}
 }
 
 func (d *downstream) drop(p *Replica, why any) {

@@ -4,6 +4,7 @@
 //	upstream.go    this server as a replica; replay.go applies the primary's commands
 //	downstream.go  this server as a primary; snapshot.go writes full syncs
 //	failover.go    exchanging these roles without losing a write
+//	history.go     refusing a full sync from a primary that has lost its data
 //
 // Everything runs on the event loop, except the writing of a snapshot. The package reaches the server only through Host.
 // internal/feature/redisrepl has the wire protocol.
@@ -121,6 +122,7 @@ type Clients interface {
 type Conn interface {
 	Client() command.Client
 	Addr() string
+	UserName() string
 	DB() *engine.DB
 	// Replica returns where the connection keeps its state. That is nil before the first replication command.
 	Replica() **Replica

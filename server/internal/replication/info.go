@@ -113,7 +113,7 @@ func (r *Replicator) Info(b *strings.Builder, runID string) {
 	}
 	info.Fields(b, "feed_replicas", len(d.all), "feed_replid", log.ID, "feed_offset", log.End, "feed_lag_bytes", lag,
 		"feed_backlog_bytes", log.End-log.Start, "feed_dropped_replicas", d.dropped, "feed_whole_keys", d.wholeKeys,
-		"feed_failover_state", failover)
+		"feed_refused_replicas", len(d.refusals()), "feed_failover_state", failover)
 	d.infoReplicas(b, "feed_replica")
 }
 

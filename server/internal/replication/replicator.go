@@ -23,7 +23,10 @@ func (r *Replicator) Open(h *Host) {
 }
 
 // Start takes the role that the store and the configuration give. It follows the load, and precedes the first write.
-func (r *Replicator) Start() { r.up.start() }
+func (r *Replicator) Start() {
+	r.beginHistory()
+	r.up.start()
+}
 
 // Streams reports whether changes are being encoded for replicas.
 func (r *Replicator) Streams() bool { return r.down.backlog != nil }
@@ -61,10 +64,11 @@ func (r *Replicator) LeadershipChanged() {
 	if r.failover != nil {
 		r.endFailover(why)
 	}
-	r.takeover, r.up.stopped, r.up.err, r.up.stored = takeover{}, false, nil, redisrepl.Watermark{}
+	r.takeover, r.up.stopped, r.up.asked, r.up.err, r.up.stored = takeover{}, false, false, nil, redisrepl.Watermark{}
 	r.up.disconnect()
 	r.down.reset(why, true)
 	r.up.showRole()
+	r.beginHistory()
 }
 
 // EndUnit is called when the running unit can no longer roll back. It is short enough to be inlined.

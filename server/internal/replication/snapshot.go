@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -59,15 +58,17 @@ func (d *downstream) takeFile() (f tempFile, ok bool) {
 
 // stepSnapshot begins the next full sync.
 func (d *downstream) stepSnapshot() {
-	i := slices.IndexFunc(d.all, func(p *Replica) bool { return p.stage == queuedForSync })
-	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.Loading() || d.Clock.Uptime < d.nextSnapshot || d.CommitWaits() {
+	p := d.admit()
+	if p == nil || d.writing != nil && !d.writing.done.Load() || d.Loading() || d.Clock.Uptime < d.nextSnapshot || d.CommitWaits() {
+		return
+	}
+	if !p.rdbOnly && (d.Transferring() || d.Frozen()) { // enroll may write
 		return
 	}
 	next, ok := d.takeFile()
 	if !ok {
 		return
 	}
-	p := d.all[i]
 	if next.err != nil {
 		d.drop(p, next.err)
 		return

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"net"
 	"strings"
@@ -28,6 +29,7 @@ type upstream struct {
 	stored    redisrepl.Watermark // of the link's offsets, across sessions
 	retryAt   int64               // uptime
 	stopped   bool                // by err, until REPLICAOF, a restart or a new leader
+	asked     bool                // REPLICAOF has come since the link was last up, so any full sync is wanted
 	err       error               // why the last session ended
 
 	stats                   redisrepl.Stats
@@ -84,6 +86,7 @@ func (u *upstream) follow(addr string) error {
 	link := u.KS.Link()
 	link.Stage, link.Primary = max(link.Stage, engine.Linked), addr
 	u.change(link)
+	u.asked = true
 	u.UnblockWriters()
 	u.Log.Info("Replicating from a primary; writes are refused", "primary", addr)
 	return nil
@@ -160,11 +163,16 @@ func (u *upstream) connect(failover bool) {
 	set := redisrepl.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
 		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.Config.Dir,
 		Databases: u.KS.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
-		Codecs: u.KS.Codecs, Failover: failover, Wake: u.Wake}
-	if u.Config.TLS.Replication {
-		set.TLS = u.Certs.Loaded().Dialer
-	}
+		Codecs: u.KS.Codecs, Failover: failover, Wake: u.Wake, TLS: u.dialer()}
 	u.session, u.marks = redisrepl.Connect(set, &u.stats), redisrepl.Watermark{}
+}
+
+// dialer returns the TLS settings for a connection to a primary or a replica, or nil.
+func (h *Host) dialer() *tls.Config {
+	if !h.Config.TLS.Replication {
+		return nil
+	}
+	return h.Certs.Loaded().Dialer
 }
 
 func (u *upstream) disconnect() {
@@ -178,6 +186,11 @@ func (u *upstream) disconnect() {
 func (u *upstream) take(b *redisrepl.Batch) (err error) {
 	if b.Step == redisrepl.End {
 		return b.Err
+	}
+	if b.Step == redisrepl.BeginLoad {
+		if err := u.checkFullSync(b.Position.ID); err != nil {
+			return err
+		}
 	}
 	u.stored.Durable = u.offset()
 	ok := u.Unit(func() {
@@ -194,6 +207,7 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 			u.dropRecords(true)
 		case b.Step == redisrepl.EndLoad, b.Step == redisrepl.Resume:
 			link.Stage, link.ID, link.Offset, link.DB = engine.Linked, at.ID, at.Offset, min(at.DB, 255)
+			u.KS.SetOrigin(inheritedHistory)
 			if !u.session.Records() {
 				u.dropRecords(false)
 			}
@@ -253,7 +267,7 @@ func (u *upstream) dropRecords(letters bool) {
 
 func (u *upstream) linkUp(sync string, count *uint64) {
 	*count++
-	u.streaming, u.err = true, nil
+	u.streaming, u.asked, u.err = true, false, nil
 	link := u.KS.Link()
 	u.Log.Info("Replication link is up", "primary", link.Primary, "sync", sync, "offset", link.Offset)
 }
