@@ -17,7 +17,7 @@ const (
 	V9 = 9
 	// V10 is the format of 0.7.0. It stores a medium hash, set or sorted set as one row, with the expiries of its fields.
 	V10 = 10
-	// V11 is the format of 0.8.0. Its rows are those of V10. All nodes that read it scan in the order of the store's secret, and check cursors.
+	// V11 is the format of 0.8.0. It has no row that 0.7.0 could misread. It says that all nodes scan in one order, and check cursors.
 	V11 = 11
 
 	// Current is the format that this program writes, and the newest that it reads.
