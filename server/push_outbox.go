@@ -248,4 +248,3 @@ func (o *outbox) invalidate(c *conn, key []byte, prefix string) {
 	}
 	l.tell(invalidation{c: c, prefix: prefix, key: unsafe.String(unsafe.SliceData(key), len(key))}, p)
 }
-
