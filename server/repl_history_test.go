@@ -85,6 +85,17 @@ func TestNewStoreSparesReplicas(t *testing.T) {
 	}
 }
 
+// A host can come back without its volume, sync, and then get its volume back.
+func TestKnownAddressWithOtherData(t *testing.T) {
+	s := startServer(t, listening)
+	newWire(t, s.Dial()).do("SET early 1")
+	port := fakeReplica(t, emptyReplica+"db0:keys=11,expires=0\r\n")
+	askSync(newWire(t, dialNet(t, s.Addr())), port, "PSYNC "+foreignPosition[:40]+" 1")
+	if got := askSync(newWire(t, dialNet(t, s.Addr())), port, "PSYNC ? -1"); got[0] != "-NOMASTERLINK" {
+		t.Errorf("a replica with 11 times the keys got %s", got)
+	}
+}
+
 // After a restart, a store still refuses the replicas of other histories, and knows its own.
 func TestHistorySurvivesARestart(t *testing.T) {
 	m := newMemoryStore()

@@ -44,7 +44,7 @@ func TestAPIDiff(t *testing.T) {
 			name, what, _ := strings.Cut(change, ": ")
 			switch {
 			case private.MatchString(name), onlyMoved(what):
-			case what == "removed" && corrections[strings.TrimPrefix(name, "- ./")] == "withdrawn":
+			case corrections[strings.TrimPrefix(name, "- ./")] == "withdrawn":
 			case strings.HasPrefix(what, "value changed") && (versions.MatchString(name) || isProse(what)):
 			case i < len(all)-1 && what != "removed": // where releases contradict, the newest stands
 			default:

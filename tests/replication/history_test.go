@@ -37,9 +37,13 @@ func TestWayBackSurvivesALostStore(t *testing.T) {
 		if out, err := runMigrate(t, old.Addr, own.Addr, "--back", "--timeout", "1s"); err == nil || !strings.Contains(out, "lost its data") {
 			t.Errorf("--back from the new store: %v\n%s", err, out)
 		}
+		if out, err := runMigrate(t, old.Addr, own.Addr, "--cutover"); err == nil || !strings.Contains(out, "lost its data") {
+			t.Errorf("--cutover again, to the new store: %v\n%s", err, out)
+		}
 		old.Want("100", "DBSIZE")
 
 		own.restart() // with its data
+		mustMigrate(t, old.Addr, own.Addr, "--cutover")
 		own.Do("SET later 1")
 		verify(own, old)
 
@@ -97,6 +101,9 @@ func TestEvaldReplicaOfALostStore(t *testing.T) {
 	primary.loseStore()
 	replica.awaitInfo("link_error", "repl-protect-replicas no")
 	replica.Want("101", "DBSIZE")
+	file := filepath.Join(t.TempDir(), "out.rdb")
+	proctest.Tool(t, evald(t), "!NOMASTERLINK", "export", "--addr", replica.Addr, "--rdb", file)
+	proctest.Tool(t, evald(t), "101 keys", "export", "--addr", replica.Addr, "--rdb", file, "--scan")
 	replica.Do("REPLICAOF NO ONE")
 	replica.replicaOf(primary.Addr)
 	verify(primary, replica)

@@ -24,19 +24,13 @@ const (
 	maxInfo    = 1 << 20 // bytes
 )
 
-// CheckEmpty returns nil if the server at addr is a replica without keys and libraries. Otherwise the error says what it has, or
-// why that is unknown. config and password may be zero.
-func CheckEmpty(addr string, config *tls.Config, password string) error {
+// AskSize returns what the replica at addr has. config and password may be zero.
+func AskSize(addr string, config *tls.Config, password string) (keys, libraries int64, err error) {
 	info, err := askInfo(addr, config, password)
-	switch {
-	case err != nil:
-		return fmt.Errorf("it could not be asked whether it has data (%w)", err)
-	case info["master_link_status"] != "down" && info["link_down"] != "1": // behind NAT, the address can be another server's
-		return errors.New("it could not be asked whether it has data (another server has its address)")
-	case info.Keys() > 0 || info.Int("number_of_libraries") > 0:
-		return fmt.Errorf("it has %d keys and %d libraries", info.Keys(), info.Int("number_of_libraries"))
+	if err == nil && info["master_link_status"] != "down" && info["link_down"] != "1" { // behind NAT, the address can be another server's
+		err = errors.New("another server has its address")
 	}
-	return nil
+	return info.Keys(), info.Int("number_of_libraries"), err
 }
 
 func askInfo(addr string, config *tls.Config, password string) (reply.Info, error) {

@@ -130,8 +130,14 @@ func (m *Migration) completeCutover(ctx context.Context, began time.Time) error 
 		case from.primary == "":
 			return false, fmt.Errorf("the cutover was aborted, and %s is still the primary. Its log has the reason; "+
 				"it must be able to connect and log in to %s", m.From.Addr, m.To.Addr)
-		case to.primary == "" && (!began.IsZero() || from.follows(m.To.Addr, to)):
+		case to.primary == "" && (!began.IsZero() || from.sharesStream(to)):
 			return true, nil
+		case to.primary == "" && from.primary == m.To.Addr: // To has restarted, perhaps without its data. A sync will tell
+			if to.fields.number("feed_refused_replicas") > 0 || time.Now().After(abortAt.Add(m.Timeout)) {
+				return false, fmt.Errorf("%s is a replica of %s, but its link is down. That server may have lost its data: "+
+					"see its log, and do not point clients at it yet", m.From.Addr, m.To.Addr)
+			}
+			return false, nil
 		case to.primary == "" || !hasAll(to, from) || time.Now().After(abortAt) && (from.up || to.up):
 			return false, fmt.Errorf("%s is a replica of %s: only a primary can cut over", m.From.Addr, from.primary)
 		case from.up || to.up:

@@ -202,7 +202,12 @@ func (s *Server) role() (role, error) {
 
 // follows reports whether r is a replica of the server at addr, whose role is other.
 func (r role) follows(addr string, other role) bool {
-	return r.primary != "" && (r.primary == addr || r.id == other.id || r.id != "" && r.id == other.fields["master_replid2"])
+	return r.primary != "" && (r.primary == addr || r.sharesStream(other))
+}
+
+// sharesStream reports whether r has the replication ID that other has, or had before its promotion.
+func (r role) sharesStream(other role) bool {
+	return r.id == other.id || r.id != "" && r.id == other.fields["master_replid2"]
 }
 
 // hasMember reports whether addr is a node of the server's Raft group.

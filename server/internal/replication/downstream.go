@@ -166,6 +166,8 @@ func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
 		return r.beginTakeover(x, id, next-1)
 	case r.Env.ReadOnlyReplica && !p.rdbOnly:
 		return command.Error("NOMASTERLINK this server is a replica, and does not pass its stream on")
+	case r.Env.ReadOnlyReplica && !r.up.streaming:
+		return command.Error("NOMASTERLINK Can't SYNC while not connected with my master")
 	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly && d.suits(p, next):
 		d.resume(x, next-1)
 	default:
@@ -173,7 +175,7 @@ func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
 			d.refusedSyncs++
 		}
 		if d.mayLoseData(p, id, next) {
-			d.askIfEmpty(p)
+			d.askIfEmpty(p, id)
 		}
 		d.attach(p, queuedForSync)
 	}

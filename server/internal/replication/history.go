@@ -28,6 +28,7 @@ const (
 	ownHistory, inheritedHistory = "own", "inherited"
 
 	historyIDLength = 16
+	shrinkage       = 10 // a primary with this many times fewer keys than its replica seems to have lost its data
 	maxRemembered   = 64 // replicas of a history, and refused ones
 )
 
@@ -70,7 +71,7 @@ func (d *downstream) mayLoseData(p *Replica, id string, next int64) bool {
 	case !h.own || !d.Config.Replication.Protect || p.rdbOnly:
 		return false
 	case id == "?": // evald sends it only after REPLICAOF, and tools such as redis-cli do not announce psync2
-		return p.psync2 && !p.evald && !slices.Contains(h.replicas, p.addr())
+		return p.psync2 && !p.evald
 	default: // offset 1 is that of a server which has just been sent its first REPLICAOF
 		return next > 1 && !sameHistory(id, h.id) && id != d.overwrite
 	}
@@ -78,16 +79,25 @@ func (d *downstream) mayLoseData(p *Replica, id string, next int64) bool {
 
 // askIfEmpty delays the replica's full sync until admit has the answer. It connects only to the host that the replica came from, and
 // sends only a password that the replica has shown itself.
-func (d *downstream) askIfEmpty(p *Replica) {
+func (d *downstream) askIfEmpty(p *Replica, id string) {
 	host, _, _ := net.SplitHostPort(p.c.Addr())
 	addr, password, dialer := net.JoinHostPort(host, strconv.Itoa(p.port)), "", d.dialer()
 	if p.c.UserName() == "default" {
 		password = d.Config.RequirePass
 	}
-	answer := make(chan error, 1)
+	answer, known, ours := make(chan error, 1), id == "?" && slices.Contains(d.history().replicas, p.addr()), d.keys()
 	p.empty = answer
 	go func() {
-		answer <- redisrepl.CheckEmpty(addr, dialer, password)
+		keys, libraries, err := redisrepl.AskSize(addr, dialer, password)
+		switch {
+		case known && (err != nil || keys <= ours*shrinkage): // with far more keys it is another server, or has another directory
+			err = nil
+		case err != nil:
+			err = fmt.Errorf("it could not be asked whether it has data (%w)", err)
+		case keys > 0 || libraries > 0:
+			err = fmt.Errorf("it has %d keys and %d libraries", keys, libraries)
+		}
+		answer <- err
 		d.Wake()
 	}()
 }
@@ -111,14 +121,14 @@ func (d *downstream) admit() (first *Replica) {
 
 // refuse uses the code NOMASTERLINK, after which Redis logs the text and retries every second. After others it falls back to SYNC.
 func (d *downstream) refuse(p *Replica, why error) {
-	const remedy = "Start this server with its data. Or, to overwrite the replica, send this server CONFIG SET repl-protect-replicas no"
+	const remedy = "If this server has lost its data, start it with that. To overwrite the replica, send this server CONFIG SET repl-protect-replicas no"
 	reason := strings.Join(strings.Fields(why.Error()), " ")
-	p.c.Output().Append([]byte("-NOMASTERLINK full sync refused: the primary's store began empty, and is not the one that " +
-		"this replica copied. Restore the primary's data, or run CONFIG SET repl-protect-replicas no there to overwrite this replica\r\n"))
+	p.c.Output().Append([]byte("-NOMASTERLINK full sync refused: the primary's store began empty, and this replica may have other data. " +
+		"Restore the primary, or overwrite this replica: CONFIG SET repl-protect-replicas no there\r\n"))
 	p.c.Wrote()
 	p.c.CloseAfterOutput()
 	if !slices.ContainsFunc(d.refusals(), p.wasRefused) {
-		d.Log.Error("Refusing a full sync: this store began empty, and the replica has not copied it. "+remedy,
+		d.Log.Error("Refusing a full sync: this store began empty, and the replica may have other data. "+remedy,
 			"replica", p.addr(), "why", reason)
 	}
 	d.refused = append(slices.DeleteFunc(d.refused, p.wasRefused), refusal{p.addr(), d.Clock.Uptime})
@@ -161,7 +171,6 @@ func (d *downstream) enroll(p *Replica) {
 // checkFullSync returns an error if a primary seems to have lost its data. Redis takes a new ID at many a restart and at each failover,
 // so only the size tells: an application may have written a few keys already.
 func (u *upstream) checkFullSync(id string) error {
-	const shrinkage = 10
 	old, theirs, ours := u.KS.Link().ID, u.stats.SyncKeys.Load(), u.keys()
 	if u.asked || !u.Config.Replication.Protect || old == "" || sameHistory(id, old) || theirs*shrinkage >= ours {
 		return nil
