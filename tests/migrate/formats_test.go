@@ -159,6 +159,7 @@ func expandingPayload(t *testing.T, bin string) {
 	dump := filepath.Join(dir, "dump.rdb")
 	for _, fill := range []string{"SETRANGE big 150000 x", "RPUSH big" + strings.Repeat(" 1", 8000),
 		"PING" + strings.Repeat(";XADD big * "+strings.Repeat("f", 1000)+" v", 150)} {
+		src.Await("...rdb_bgsave_in_progress:0...", "INFO persistence") // Redis notices late that the fork for --from has ended
 		src.script("FLUSHALL;SELECT 0;SET small v;SELECT 1;" + fill + ";SAVE")
 		own.script("FLUSHALL;CONFIG SET max-unit-bytes 100000")
 		want := []string{`key "big"`, "raise max-unit-bytes"}

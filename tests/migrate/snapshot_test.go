@@ -289,11 +289,12 @@ func TestSentinelGetsNoDeadReplica(t *testing.T) {
 		if err := os.WriteFile(conf, []byte("sentinel monitor m "+strings.Replace(source.Addr, ":", " ", 1)+" 1\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
+		sentinel := connect(t, peer.Start(t, conf, "--sentinel"))
+		sentinel.Want("OK", "SENTINEL DEBUG INFO-PERIOD 100")
+		source.Await("[__sentinel__:hello]", "PUBSUB CHANNELS")
 		var recording sync.WaitGroup
 		recording.Go(func() { proctest.Command(bin, "record", "--addr", source.Addr, "--for", "1ms", t.TempDir()).Run() })
-		source.Await("...connected_slaves:1...", "INFO replication")
-		sentinel := connect(t, peer.Start(t, conf, "--sentinel"))
-		sentinel.AwaitMatch("runid [0-9a-f]{40}", "SENTINEL MASTER m") // it has read the INFO that lists the recorder
+		sentinel.AwaitMatch("connected_slaves:1", "SENTINEL INFO-CACHE m") // it has read an INFO that lists the recorder
 		source.Do("CONFIG SET repl-diskless-sync-delay 0")
 		recording.Wait()
 		sentinel.Want("[]", "SENTINEL REPLICAS m")
