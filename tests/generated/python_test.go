@@ -56,8 +56,8 @@ func TestWheel(t *testing.T) {
 	}
 	example := blocks(t, "../../clients/python/README.md", "python")[0]
 	got := runExample(t, wheels, []string{"PYTHONPATH=" + list[0]}, "python", example)
-	want := "True\nbuilding the report 1\n[Row(rank=1, member='ann', score=1500.0, meta=None)]\n"
-	if got != want {
+	want := "True\nbuilding the report with fence N\n[Row(rank=1, member='ann', score=1500.0, meta=None)]\n"
+	if maskFences(got) != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

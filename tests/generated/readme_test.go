@@ -165,7 +165,8 @@ func TestPatternGuides(t *testing.T) {
 // TestReadmeTS runs the first example of the guide to clients/ts.
 func TestReadmeTS(t *testing.T) {
 	got := runExample(t, buildTS(t), nil, "ts", blocks(t, "../../clients/ts/README.md", "ts")[0])
-	if want := "true\nbuilding the report 1\n[ { rank: 1, member: 'ann', score: 1500, meta: null } ]\n"; got != want {
+	want := "true\nbuilding the report with fence N\n[ { rank: 1, member: 'ann', score: 1500, meta: null } ]\n"
+	if maskFences(got) != want {
 		t.Errorf("got\n%s, want\n%s", got, want)
 	}
 }
