@@ -30,7 +30,7 @@ func (a *App) deployCommand() *cli.Command {
 		Description: "Loads all libraries atomically, and then all scripts, which get names for statistics and metrics.\n" +
 			"Prints the changes, and keeps code that exists only on the server. Also works with Redis 7.\n" +
 			"On a Redis Cluster it deploys to every primary, and rolls back the others if one refuses.\n" +
-			"A change that would break running callers is a warning, or an error if " + project.SettingsFile + " says so.",
+			"A change that would break running callers is refused, unless you pass --allow-breaking.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the server: " + addressForms},
 			&cli.BoolFlag{Name: "back", Aliases: []string{"rollback"}, Usage: "roll back the last deployment"},
@@ -75,8 +75,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	settings, err := a.preflight(c, p)
-	if err != nil {
+	if err := a.preflight(c, p); err != nil {
 		return err
 	}
 	live, end := context.WithCancel(context.WithoutCancel(c.Context))
@@ -109,7 +108,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		err = a.refuseOldNodes(c.Context, e, primaries[0], changed)
 	}
 	if err == nil {
-		err = a.refuseBreaking(c, dir, settings, a.breakingChanges(primaries, changed))
+		err = a.refuseBreaking(c, a.breakingChanges(primaries, changed))
 	}
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -17,23 +16,23 @@ import (
 	"github.com/evald/evald/project/luatest"
 )
 
-// preflight does what needs no server, and returns the project's settings. A rollback must work in an emergency, so neither
-// the settings nor the tests can stop it.
-func (a *App) preflight(c *cli.Context, p *project.Project) (projectSettings, error) {
+// preflight does what needs no server. A rollback must work in an emergency, so neither the settings nor the tests
+// can stop it.
+func (a *App) preflight(c *cli.Context, p *project.Project) error {
 	if c.Bool("back") || c.Bool("versions") {
 		if c.Bool("test") {
 			fmt.Fprintln(a.Out, "skipping --test: the directory's code is not being deployed")
 		}
-		return projectSettings{}, nil
+		return nil
 	}
-	settings, err := readSettings(p.Dir)
+	_, err := readSettings(p.Dir)
 	if err == nil && c.Bool("test") {
 		err = a.passTests(c.Context, p)
 	}
 	if err != nil {
-		return settings, fmt.Errorf("nothing has changed: %w", err)
+		return fmt.Errorf("nothing has changed: %w", err)
 	}
-	return settings, nil
+	return nil
 }
 
 // passTests runs the tests on a server inside this process. It fails if there are none.
@@ -52,25 +51,21 @@ func (a *App) passTests(ctx context.Context, p *project.Project) error {
 	return exit.error
 }
 
-// refuseBreaking shows the changes that would break callers, and refuses them if the project has opted in.
-func (a *App) refuseBreaking(c *cli.Context, dir string, settings projectSettings, changes []string) error {
+// refuseBreaking shows the changes that would break callers, and refuses them unless a flag asks for them.
+func (a *App) refuseBreaking(c *cli.Context, changes []string) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	count, accepted := number(len(changes), "breaking change"), c.Bool("back") || c.Bool("allow-breaking")
-	refused := settings.refusesBreaking() && !accepted
-	if !refused {
+	if accepted {
 		fmt.Fprint(a.Out, "warning: ")
 	}
 	fmt.Fprintf(a.Out, "%s for callers of the code that is being served:\n", count)
 	for _, change := range changes {
 		fmt.Fprintln(a.Out, "  "+change)
 	}
-	if refused {
-		return fmt.Errorf("nothing has changed: %s: add a new function instead, or pass --allow-breaking", count)
-	}
 	if !accepted {
-		fmt.Fprintf(a.Out, "to stop such a deployment, put {\"breaking_changes\": \"refuse\"} in %s\n", filepath.Join(dir, project.SettingsFile))
+		return fmt.Errorf("nothing has changed: %s: add a new function instead, or pass --allow-breaking", count)
 	}
 	return nil
 }

@@ -51,14 +51,9 @@ func (a *App) warnOfSettings(p *project.Project) {
 // projectSettings is the content of project.SettingsFile.
 type projectSettings struct{ projectfile.Settings }
 
-func (s *projectSettings) refusesBreaking() bool {
-	return s.BreakingChanges != nil && *s.BreakingChanges == "refuse"
-}
-
 // readSettings returns the defaults if the directory has no settings file. An error names the file.
 func readSettings(dir string) (projectSettings, error) {
-	policy := "warn"
-	s, path := projectSettings{projectfile.Settings{BreakingChanges: &policy}}, filepath.Join(dir, project.SettingsFile)
+	s, path := projectSettings{}, filepath.Join(dir, project.SettingsFile)
 	text, err := textfile.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return s, nil
@@ -76,12 +71,6 @@ func readSettings(dir string) (projectSettings, error) {
 }
 
 func (s *projectSettings) validate() error {
-	if s.BreakingChanges == nil {
-		return errors.New("breaking_changes is null: want refuse or warn")
-	}
-	if *s.BreakingChanges != "refuse" && *s.BreakingChanges != "warn" {
-		return fmt.Errorf("breaking_changes is %q: want refuse or warn", *s.BreakingChanges)
-	}
 	for i, c := range s.Clients {
 		switch {
 		case !slices.Contains(generate.Languages(), c.Language):

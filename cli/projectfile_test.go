@@ -11,18 +11,16 @@ import (
 
 func TestReadSettings(t *testing.T) {
 	for text, want := range map[string]string{
-		"\ufeff{\r\n\"breaking_changes\": \"refuse\"\r\n}\r\n": "",
+		"\ufeff{\r\n\"prelude\": \"p.lua\"\r\n}\r\n": "",
 
-		"":                            "want one JSON object",
-		"null":                        "want one JSON object",
-		"{} {}":                       "nothing after it",
-		"{\n\"clients\": [],\n}":      "line 2: JSON allows no trailing comma",
-		"{\n// why\n}":                "line 2: JSON allows no comments",
-		`{"breaking_changes": true}`:  "unexpected bool in breaking_changes",
-		`{"breaking_changes": null}`:  "is null: want refuse or warn",
-		`{"breaking_changes": "yes"}`: "want refuse or warn",
+		"":                       "want one JSON object",
+		"null":                   "want one JSON object",
+		"{} {}":                  "nothing after it",
+		"{\n\"clients\": [],\n}": "line 2: JSON allows no trailing comma",
+		"{\n// why\n}":           "line 2: JSON allows no comments",
+		`{"prelude": true}`:      "unexpected bool in prelude",
 
-		`{"breaking_changes": "refuse", "breaking_changes": "warn"}`:                      "duplicate",
+		`{"prelude": "a.lua", "prelude": "b.lua"}`:                                        "duplicate",
 		`{"clients": [{"language": "ts", "file": "a.ts"}]}`:                               `client 1 has the out ""`,
 		`{"clients": [{"language": "rust", "out": "a.rs"}]}`:                              "want one of ts, python, go",
 		`{"clients": [{"language": "ts"}]}`:                                               "relative to the project",
@@ -33,7 +31,7 @@ func TestReadSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, err := readSettings(dir)
-		if want == "" && (err != nil || !s.refusesBreaking()) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if want == "" && (err != nil || s.Prelude != "p.lua") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("readSettings(%q) = %+v, %v, want the error %q", text, s, err, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (r *Runtime) overtime(now int64) bool {
 	u := &r.run
 	limit := min(u.maxRuntime, math.MaxInt64/int64(time.Millisecond)) * int64(time.Millisecond)
-	return limit > 0 && u.meter.Exceeds(now, limit) && (u.undo || !u.script.Wrote)
+	return limit > 0 && u.meter.Exceeds(now, limit) && (u.undo || !u.script.Wrote || r.undoesAccidents())
 }
 
 // stopOvertime is called between two elements of a long command, where no change is half done. It raises a Lua error

@@ -1,13 +1,11 @@
 package scripting
 
-// SCRIPT EXPLAIN and redis.rollback, both extensions.
+// SCRIPT EXPLAIN, an extension.
 
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/internal/feature/trigger"
-	"github.com/evald/evald/scripting/internal/luaarg"
-	"github.com/evald/evald/scripting/lua"
 )
 
 // effect is one write command that a script called.
@@ -75,10 +73,7 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 
 // dryRun runs a script and the triggers that it fires, and undoes both. A trigger's error replaces the script's result.
 func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
-	save, first, mark := c.KS.Savepoint(), c.KS.UnitTouches(), 0
-	if r.opt.Mark != nil {
-		mark = r.opt.Mark()
-	}
+	save, first := r.savepoint(), c.KS.UnitTouches()
 	err := run()
 	undo := r.run.undo
 	if result := r.run.output; c.KS.Watched {
@@ -91,7 +86,7 @@ func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
 			err, undo = refusal, true
 		}
 	}
-	r.run.save, r.run.mark, r.run.undo = save, mark, undo
+	r.run.save, r.run.undo = save, undo
 	r.settle(true)
 	return err
 }
@@ -157,23 +152,4 @@ func (r *Runtime) explainFunction(c *command.Ctx) (run func() error, err error) 
 		r.run.function, r.run.explain, r.run.effects = true, true, nil
 		return r.runCallback(f, c.Args[3:3+n], c.Args[3+n:])
 	}, nil
-}
-
-// rollback is redis.rollback(message). It ends the script with an error that pcall does not catch, and undoes
-// the script's changes.
-func (vm *interpreter) rollback(c *lua.Call) int {
-	msg := "ERR Script rolled back"
-	if c.Has(1) {
-		b, ok := c.ToBytes(c.Arg(1))
-		if !ok {
-			vm.throw(c, "ERR redis.rollback() takes a message")
-		}
-		msg = luaarg.WithCode(string(b))
-	}
-	vm.run.undo = true
-	if vm.session != nil {
-		c.CallErrorHook(vm.errorTable(msg))
-	}
-	c.State().Stop(command.Error(msg))
-	return 0
 }

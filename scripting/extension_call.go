@@ -163,23 +163,17 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 		u.popFrame()
 		return err
 	}
-	save, mark := ks.Savepoint(), 0
-	if ms.opt.Mark != nil {
-		mark = ms.opt.Mark()
-	}
+	save := ms.savepoint()
 	outer, settings := ms.enterNested(cmd), ms.state.TakeSettings()
 	results := outer.native.CallMulti(ms.state.Global("xpcall"), ms.body, ms.errorHandler)
 	ms.state.RestoreSettings(settings)
 	ok, v := ms.leaveNested(&outer, results)
 	if ok && !f.Blocked {
-		ks.Release(save)
+		ks.Release(save.data)
 		f.Succeeded()
 		ms.host.reply(&u.sink, v, 0)
 	} else {
-		ks.RollbackTo(save)
-		if ms.opt.Unwind != nil {
-			ms.opt.Unwind(mark)
-		}
+		ms.rollbackTo(save)
 		if ok {
 			ms.host.reply(&u.sink, f.OnTimeout, 0)
 		} else {

@@ -1,7 +1,7 @@
 package scripting
 
-// Functions with the flag check-keys, whose keys must be those of their templates. Options.KeyChecks reads these from the headers.
-// A release before 0.6.0 does not know the flag, so it quarantines the library and never runs such a function unchecked.
+// Functions with the flag check-keys or run-as-owner, whose keys must be those that their headers declare. Options.KeyChecks reads these.
+// A release before 0.6.0 does not know check-keys, so it quarantines the library and never runs such a function unchecked.
 
 import "github.com/evald/evald/command"
 
@@ -13,21 +13,27 @@ func (ld *loader) compileKeyChecks(lib *library) error {
 			return command.Error(prefix + cmd.name + " is a command, but the flag 'check-keys' is only for functions")
 		}
 	}
-	var flagged []*function
-	var names []string
+	var flagged, owned []*function
 	for _, f := range lib.functions {
 		if f.flags&flagCheckKeys != 0 {
-			flagged, names = append(flagged, f), append(names, f.name)
+			flagged = append(flagged, f)
+		} else if f.flags&flagOwner != 0 {
+			owned = append(owned, f)
 		}
 	}
-	if flagged == nil || ld.opt.KeyChecks == nil {
+	if len(flagged)+len(owned) == 0 || ld.opt.KeyChecks == nil {
 		return nil
 	}
-	checks, err := ld.opt.KeyChecks(lib.source, names)
+	all := append(flagged, owned...)
+	names := make([]string, len(all))
+	for i, f := range all {
+		names[i] = f.name
+	}
+	checks, err := ld.opt.KeyChecks(lib.source, names[:len(flagged)], names[len(flagged):])
 	if err != nil {
 		return command.Error(oneLine(prefix + err.Error()))
 	}
-	for i, f := range flagged {
+	for i, f := range all {
 		f.checkKeys = checks[i]
 	}
 	return nil
@@ -40,10 +46,12 @@ func (vm *interpreter) authorize(c *command.Ctx, f *function, n int64) (owner st
 	}
 	client, named := c.Client.(interface{ UserName() string }) // userOf shortens a long name
 	switch owner, err = vm.ownerOf(c, f); {
-	case err != nil, f.flags&flagCheckKeys == 0, vm.playback != nil: // a recorded call has passed the check
+	case err != nil, vm.playback != nil: // a recorded call has passed the check
+		return owner, err
+	case f.checkKeys == nil && f.flags&flagCheckKeys == 0:
 		return owner, err
 	case f.checkKeys == nil || !named:
-		return "", command.Error("ERR '" + f.name + "' has the flag 'check-keys', so only a server can run it")
+		return "", command.Error("ERR '" + f.name + "' checks its keys, so only a server can run it")
 	}
 	return owner, f.checkKeys(client.UserName(), c.Args[3:3+n], c.Args[3+n:])
 }

@@ -58,7 +58,7 @@ type function struct {
 	flagNames         []string
 	callback          lua.Value
 	lib               *library
-	checkKeys         func(user string, keys, args [][]byte) error // for the flag check-keys
+	checkKeys         func(user string, keys, args [][]byte) error // for the flags check-keys and run-as-owner
 
 	stats   *stats   // those of the library's version
 	profile *profile // nil: off

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
 	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/internal/feature/trigger"
@@ -38,12 +37,11 @@ type run struct {
 	stepped  int64 // steps at the last slice's end
 	slice    int   // steps of a slice
 	steps    int64 // used when the last redis.call began
-	save     engine.Savepoint
+	save     savepoint
 	saved    bool // save is set
-	mark     int  // Options.Mark when the run began
 	held     int  // Keyspace.Held when the run began
 	output   replyDraft
-	undo     bool // an error undoes the run's changes
+	undo     bool // any error undoes the run's changes; see also undoesAccidents
 	function bool // it is a function or custom command
 	explain  bool // SCRIPT EXPLAIN: a dry run that collects effects
 	effects  []effect
@@ -118,10 +116,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	}
 	// Every script that may write runs under undo: SCRIPT KILL FORCE and redis.rollback may need it.
 	if u.saved = !u.script.ReadOnly && !r.withoutUndo; u.saved {
-		u.save = r.opt.KS.Savepoint()
-		if r.opt.Mark != nil {
-			u.mark = r.opt.Mark()
-		}
+		u.save = r.savepoint()
 	}
 	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), replyDraft{}
 	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
@@ -244,6 +239,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	var reply error
 	if err != nil {
 		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) // Redis would have run the script to its end
+		u.undo = u.undo || !err.Deliberate && r.undoesAccidents()
 		u.output.withdraw(r)
 		message := r.errorMessage(err)
 		reply = r.scriptError(message, err)
@@ -289,26 +285,6 @@ func (r *Runtime) Abort() {
 	r.run = run{}
 	r.loading, r.loader.resolving = nil, nil
 	r.setArgGlobals(scriptArgs{})
-}
-
-// settle keeps or undoes the changes of the run.
-func (r *Runtime) settle(undo bool) {
-	u := &r.run
-	if !undo {
-		r.opt.KS.Release(u.save)
-		return
-	}
-	if after := r.Limits.BusyAfter; after > 0 && (r.opt.Env.Nanotime()-u.started)/1e6 >= after {
-		r.opt.KS.Meanwhile = r.opt.WhileBusy
-	}
-	r.opt.KS.RollbackTo(u.save)
-	r.opt.KS.Meanwhile = nil
-	if r.opt.Unwind != nil {
-		r.opt.Unwind(u.mark)
-	}
-	if u.stats != nil {
-		u.stats.rolled++
-	}
 }
 
 // scriptError returns the reply for a run that ended with an error: the text, the script's name, and the

@@ -34,9 +34,9 @@ type Options struct {
 	Ran func(waits *delay.Stats, began, nanos int64)
 	// Caller describes a client for SCRIPT ERRORS. It may be nil.
 	Caller func(c command.Client) (user, addr, name string)
-	// KeyChecks returns a check of the calls of each named function of a library, for the flag check-keys. If it is nil, such functions
-	// load but do not run.
-	KeyChecks func(source string, functions []string) ([]func(user string, keys, args [][]byte) error, error)
+	// KeyChecks returns a check of the calls of each named function of a library: those with the flag check-keys, and then the other
+	// ones that run as their owner. If it is nil, the former load but do not run.
+	KeyChecks func(source string, flagged, owned []string) ([]func(user string, keys, args [][]byte) error, error)
 	// Zones has the time zone data. nil stands for the built-in data.
 	Zones *calendar.Active
 	// Version is REDIS_VERSION, Redis's level of compatibility, such as "7.4.2".
@@ -93,11 +93,13 @@ type Limits struct {
 	MaxSource  int   // lua-max-script-size in bytes
 	DebugWait  int64 // script-debug-timeout in ms: how long a debugger waits for its user; 0: for ever
 	SlowAfter  int64 // a run that takes so many ns is slow; 0: none is
-	Rollback   bool  // script-rollback: an error undoes every script, asked for or not
+	Rollback   bool  // script-rollback yes: even error and assert undo every script
 	Versions   int   // function-versions: earlier versions that are kept of each library
 	Concurrent bool  // script-concurrency: a long script can be preempted
 	AsideAfter int64 // a script is preempted after this many ns; only tests change it
 	MaxLoad    int64 // ns of CPU time for a new library's top level; 0: the default. Only tests change it
+
+	KeepAccidents bool // script-rollback no: as in Redis, a script that fails by accident keeps its writes
 }
 
 // DefaultLimits returns the limits of a new Runtime. A server replaces them with those of its configuration, which by

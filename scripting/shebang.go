@@ -20,7 +20,7 @@ const (
 	flagAllowStale
 	flagNoCluster
 	flagCrossSlot
-	flagRollback  // extension: an error undoes everything
+	flagRollback  // extension: even error and assert undo everything
 	flagOwner     // extension: a function runs as its library's owner, see owner.go
 	flagCompat    // no shebang: each call of the script is checked by itself
 	flagCheckKeys // extension: the keys must be those of the templates, see keycheck.go

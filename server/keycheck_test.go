@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -105,5 +106,41 @@ func TestCheckedKeysFailClosed(t *testing.T) {
 	}
 	if got := w.call("EVAL", "#!lua flags=check-keys\nreturn 1", "0"); !strings.Contains(got, "Unexpected flag") {
 		t.Errorf("EVAL = %s, want a refusal", got)
+	}
+}
+
+// A function that runs as its owner is held to what its header declares, without the flag check-keys. No header stops the load.
+func TestOwnersKeysAreChecked(t *testing.T) {
+	admin, as := bankServer(t)
+	library := "#!lua name=meter\n"
+	for name, header := range map[string]string{
+		"serve":   "@key credits=credits:{<t>} (string)\n@key used=credits:{<t>}:used (string)\n@arg t (string)",
+		"mixed":   "@key own=credits:{<t>} (string)\n@key other (string)\n@key [more...] (string)\n@arg t (caller)",
+		"keyless": "@arg t (caller)",
+		"typo":    "@key credits=credits:{<tenant>} (string)\n@arg t (string)",
+	} {
+		library += strings.ReplaceAll("\n"+header, "\n", "\n-- ") + "\nredis.register_function{function_name = '" + name +
+			"', flags = {'run-as-owner'}, callback = function() return 1 end}\n"
+	}
+	admin.load(library)
+	acme := as("acme", "~* +fcall")
+	for _, c := range [][2]string{
+		{"serve 2 credits:{a} credits:{a}:used a", ""},
+		{"serve 2 credits:{a} credits:{a} a", "key 2 must be credits:{<t>}:used"},
+		{"serve 2 credits:{a}:used credits:{a} a", "key 1 must be"},
+		{"serve 1 credits:{a} a", "the number of keys must be 2"},
+		{"mixed 4 credits:{acme} x y y acme", ""},
+		{"mixed 2 credits:{bob} x bob", "argument 1 (t) must be the caller's"},
+		{"mixed 2 credits:{acme} credits:{acme} acme", "keys 1 and 2 must differ"},
+		{"mixed 3 credits:{acme} x x acme", "keys 2 and 3 must differ"},
+		{"mixed 1 credits:{acme} acme", "the number of keys must be at least 2"},
+		{"keyless 1 x acme", ""},
+		{"keyless 0 bob", "argument 1 (t) must be the caller's"},
+		{"typo 1 credits:{a} a", "its header is invalid"},
+	} {
+		got := acme.do("FCALL " + c[0])
+		if c[1] == "" && got != "1" || c[1] != "" && !strings.Contains(got, "checks its keys: "+c[1]) {
+			t.Errorf("FCALL %s = %s, want %s", c[0], got, cmp.Or(c[1], "1"))
+		}
 	}
 }

@@ -221,12 +221,17 @@ func TestOwnerModelOfKeyRoles(t *testing.T) {
 			if violation, locks := runRoleModel(t, seed, checkedLibrary); violation != "" || locks == 0 {
 				t.Errorf("after %d locks: %s", locks, violation)
 			}
+			unflagged := strings.ReplaceAll(checkedLibrary, ", 'check-keys'", "")
+			if violation, locks := runRoleModel(t, seed, unflagged); violation != "" || locks == 0 {
+				t.Errorf("without check-keys, after %d locks: %s", locks, violation)
+			}
 		})
 	}
 }
 
 func TestOwnerModelFindsAKeyInTheWrongRole(t *testing.T) {
-	if violation, _ := runRoleModel(t, 0, strings.ReplaceAll(checkedLibrary, ", 'check-keys'", "")); violation == "" {
-		t.Error("the model has found no misuse without the flag check-keys")
+	undeclared := strings.NewReplacer(", 'check-keys'", "", "{'check-keys'}", "{}", "-- @", "-- ").Replace(checkedLibrary)
+	if violation, _ := runRoleModel(t, 0, undeclared); violation == "" {
+		t.Error("the model has found no misuse without headers")
 	}
 }

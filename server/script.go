@@ -126,7 +126,8 @@ func (s *Server) serveBusy(wait int) {
 func (s *Server) applyScriptLimits() error {
 	l, c := &s.scripts.Limits, s.config
 	l.BusyAfter, l.MaxRuntime, l.MaxMemory = int64(c.BusyThreshold), int64(c.ScriptMaxRuntime), int64(c.ScriptMaxMemory)
-	l.MaxSource, l.Rollback, l.DebugWait = c.ScriptMaxSource, c.ScriptRollback, 1000*int64(c.ScriptDebugTimeout)
+	l.MaxSource, l.DebugWait = c.ScriptMaxSource, 1000*int64(c.ScriptDebugTimeout)
+	l.Rollback, l.KeepAccidents = c.ScriptRollback == "yes", c.ScriptRollback == "no"
 	l.Concurrent, l.Versions = c.ScriptConcurrency, c.FunctionVersions
 	s.scripts.SetErrorLog(c.ScriptErrorsMaxLen, c.ScriptErrorsRedact)
 	s.triggers.RedactErrors(c.ScriptErrorsRedact)

@@ -36,7 +36,7 @@ func TestSessions(t *testing.T) {
 }
 
 // likeRedis lets no command run beside a long script: in the sessions, others get BUSY.
-func likeRedis(o *Options) { o.Config["script-concurrency"] = "no" }
+func likeRedis(o *Options) { o.Config["script-concurrency"], o.Config["script-rollback"] = "no", "no" }
 
 // remoteTarget returns what runs a file over connections that dial makes.
 func remoteTarget(t *testing.T, dial func() (net.Conn, error)) *corpus.Remote {

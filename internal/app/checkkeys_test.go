@@ -57,17 +57,27 @@ end)`})
 	run(0, "checks its keys", "cli", "--addr", acme, "FCALL", "wallet", "1", "other", "acme")
 }
 
-func TestUncheckedKeysAreOnlyAWarning(t *testing.T) {
-	library := "#!lua name=a\n" + strings.Replace(walletFunction, "'check-keys', ", "", 1)
-	inProject(t, map[string]string{"a.lua": library})(1, "enforces this header only", "check")
-	library = strings.Replace(library, "(caller)", "(string)", 1)
-	run := inProject(t, map[string]string{"a.lua": library})
-	run(0, "[owner-keys]", "check")
-	run(0, "[owner-keys]", "check", "--strict")
-	run(1, "[owner-keys]", "check", "--severity", "owner-keys=error")
-	run(0, "[owner-keys]", "deploy", "--to", startImportServer(t).addr)
-	keyless := strings.Replace(library, "keys[1]", "1", 1)
-	inProject(t, map[string]string{"a.lua": keyless})(0, "no problems", "check", "--severity", "owner-keys=error")
+func TestOwnerMustDeclareItsKeys(t *testing.T) {
+	const header = "-- @key wallet=credits:{<tenant>} (string)\n-- @arg tenant (caller)\n"
+	const code = "redis.register_function{function_name = 'f', flags = {'run-as-owner'}, callback = function(keys) return keys[1] end}\n"
+	project := func(source string) func(int, string, ...string) {
+		return inProject(t, map[string]string{"a.lua": "#!lua name=a\n" + source})
+	}
+	project(header+code)(0, "no problems", "check", "--strict")
+	project(strings.Replace(code, "keys[1]", "1", 1))(0, "no problems", "check")
+	project(header+strings.Replace(code, "'run-as-owner'", "", 1))(1, "enforces this header only", "check")
+	server := startImportServer(t)
+	for want, source := range map[string]string{
+		"declare each key with a template": code,
+		"give the key wallet a template":   "-- @key wallet (string)\n" + code,
+		"correct its header":               "-- @key wallet=credits:{<tenant>} (string)\n" + code,
+		"its name is computed":             "for _, name in ipairs({}) do\n" + strings.Replace(code, "'f'", "name", 1) + "end",
+		"add fixed text to one of the":     "-- @key a=u:<id> (string)\n-- @key b=u:count (string)\n-- @arg id (string)\n" + code,
+	} {
+		run := project(source)
+		run(1, want, "check")
+		run(1, "[owner-keys]", "deploy", "--to", server.addr)
+	}
 }
 
 func TestLuaTestUserWithOnlyFcallRO(t *testing.T) {

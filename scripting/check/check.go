@@ -60,7 +60,7 @@ func Rules() map[string]string {
 		"key-slot":      "key templates of one function that can be in different slots",
 		"key-overlap":   "key templates in which an argument can name another template's key",
 		"key-encoding":  "key templates that percent-encode a name which the client packages or other templates do not",
-		"owner-keys":    "functions that run as their owner without the flag check-keys",
+		"owner-keys":    "functions that run as their owner, and take keys without a template",
 		"header":        "keys and arguments missing from the function's header",
 		"header-syntax": "headers that the other tools cannot read",
 		mismatch:        "defaults, fractions and 64-bit integers that a header promises and the code does not deliver",
@@ -92,10 +92,10 @@ func Severity(rule string) string {
 	return "error"
 }
 
-// Advisory reports whether a rule stays a warning in a strict check. Every rule added after 0.5.0 does, so that an upgrade fails no
-// project's check.
+// Advisory reports whether a rule stays a warning in a strict check. New rules do, so that an upgrade fails no project's check,
+// unless they find a hole in its permissions.
 func Advisory(rule string) bool {
-	return slices.Contains([]string{"owner-keys", "unpack", "missing", "nil-element", "status", "no-return", "key-prefix"}, rule)
+	return slices.Contains([]string{"unpack", "missing", "nil-element", "status", "no-return", "key-prefix"}, rule)
 }
 
 // Kind says how a source is run. It decides which names exist.

@@ -1,6 +1,6 @@
 package check
 
-// This file finds functions that need the flag check-keys.
+// This file finds functions whose keys the server should enforce, and cannot.
 
 import (
 	"slices"
@@ -13,15 +13,28 @@ func (u *unit) uncheckedKeys() {
 		if slices.Contains(f.flags, "check-keys") {
 			continue
 		}
-		computed := slices.Contains(f.flags, "")
-		switch h := f.header; {
-		case h != nil && !computed && (h.NamesCaller() || slices.Contains(h.Flags, "check-keys")):
+		h, owner := f.header, f.fcall && slices.Contains(f.flags, "run-as-owner")
+		if h != nil && !slices.Contains(f.flags, "") && (h.NamesCaller() && !owner || slices.Contains(h.Flags, "check-keys")) {
 			u.report(u.lines[h.Line-1], "flag", "the server enforces this header only for a function that is registered with the flag 'check-keys'")
-		case f.fcall && !computed && slices.Contains(f.flags, "run-as-owner") && mayUseKeys(f.callback):
-			u.report(f.place, "owner-keys", "this function runs as its owner, and a caller can pass any of its own keys in any role: "+
-				"add key templates and the flag 'check-keys'")
+		} else if advice := undeclared(f); owner && advice != "" && mayUseKeys(f.callback) {
+			u.report(f.place, "owner-keys", "this function runs as its owner, and a caller can pass any of its own keys in any role: "+advice)
 		}
 	}
+}
+
+// undeclared says what a function needs so that the server can enforce the role of each key, or returns "".
+func undeclared(f registered) string {
+	switch h := f.header; {
+	case h == nil && f.name == "":
+		return "its name is computed, so add the flag 'check-keys', and a header with @name and key templates"
+	case h != nil && len(h.Problems) > 0:
+		return "correct its header"
+	case h == nil || len(h.Keys) == 0:
+		return "declare each key with a template, such as @key balance=credits:{<tenant>} (string)"
+	case len(h.GivenKeys()) > 0:
+		return "give the key " + h.GivenKeys()[0].Name + " a template"
+	}
+	return ""
 }
 
 // mayUseKeys reports whether a callback, which is nil if it is unknown, can read its first parameter.

@@ -23,7 +23,8 @@ type keyTemplate struct {
 // templates reports keys that a cluster would refuse together, and arguments that can name another template's key.
 func (u *unit) templates() {
 	var all []keyTemplate
-	seen := map[int]bool{} // by the header's line: functions may share a callback
+	owners := map[string]bool{} // the templates of functions that run as their owner
+	seen := map[int]bool{}      // by the header's line: functions may share a callback
 	for _, f := range u.functions {
 		h := f.header
 		if h == nil || len(h.Problems) > 0 || seen[h.Line] {
@@ -38,6 +39,7 @@ func (u *unit) templates() {
 				keys[0].Template, keys[other].Template))
 		}
 		for _, key := range keys {
+			owners[key.Template] = owners[key.Template] || slices.Contains(f.flags, "run-as-owner")
 			known := slices.ContainsFunc(all, func(t keyTemplate) bool { return t.key.Template == key.Template })
 			if !known && len(all) < maxTemplates {
 				all = append(all, keyTemplate{h, key, h.Segments(key)})
@@ -46,9 +48,13 @@ func (u *unit) templates() {
 	}
 	u.encodings(all)
 	for _, t := range all {
+		rule := "key-overlap"
+		if owners[t.key.Template] {
+			rule = "owner-keys"
+		}
 		for _, other := range all {
 			if arg, value := t.reaches(other); arg != "" {
-				u.report(u.lines[t.header.Line-1], "key-overlap", fmt.Sprintf(
+				u.report(u.lines[t.header.Line-1], rule, fmt.Sprintf(
 					"if %s is %q, the key %s is also %s: add fixed text to one of the templates", arg, value, t.key.Template, other.key.Template))
 				break
 			}

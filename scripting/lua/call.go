@@ -43,7 +43,7 @@ func (t *Thread) cStackOverflow() {
 		t.runtimeError("C stack overflow")
 	}
 	if s.nC >= maxCLevels+maxCLevels/8 {
-		t.raise(s.errorInHandler())
+		t.raise(s.errorInHandler(), false)
 	}
 }
 

@@ -70,7 +70,7 @@ func coWrapped(c *Call) int {
 			text, _ := c.ToBytes(v)
 			v = c.NewText(c.Where(1) + string(text))
 		}
-		c.Throw(v)
+		c.t.throwAs(v, c.s.errDeliberate)
 	}
 	return n
 }
@@ -138,6 +138,7 @@ func (t *Thread) resume(co *Thread, args, n int) (results int, ok bool) {
 }
 
 func (t *Thread) refuseResume(text string) (int, bool) {
+	t.s.errDeliberate = false
 	t.reserve(1)
 	t.stack[t.top] = t.s.NewText(text)
 	t.top++

@@ -13,7 +13,10 @@ type thrown struct{}
 
 // throw raises v. If there is an xpcall, its handler runs now, while the failing functions are still on the
 // call stack.
-func (t *Thread) throw(v Value) {
+func (t *Thread) throw(v Value) { t.throwAs(v, false) }
+
+// throwAs is throw with the value of Error.Deliberate.
+func (t *Thread) throwAs(v Value, deliberate bool) {
 	s := t.s
 	v = v.clean()
 	if h := t.handler; h >= 0 && s.stopErr == nil {
@@ -25,7 +28,7 @@ func (t *Thread) throw(v Value) {
 		}
 		t.stack[top], t.stack[top+1] = t.stack[h], v
 		if !t.stack[top].IsFunction() {
-			t.raise(s.errorInHandler())
+			t.raise(s.errorInHandler(), false)
 		}
 		t.top = top + 2
 		t.callValue(top, 1)
@@ -34,12 +37,12 @@ func (t *Thread) throw(v Value) {
 	if s.hook != nil && s.hook.onError != nil && t.uncaught() {
 		t.callErrorHook(v)
 	}
-	t.raise(v)
+	t.raise(v, deliberate)
 }
 
 // raise raises v without calling a handler.
-func (t *Thread) raise(v Value) {
-	t.s.errValue = v
+func (t *Thread) raise(v Value, deliberate bool) {
+	t.s.errValue, t.s.errDeliberate = v, deliberate
 	t.s.errTrace = t.trace()
 	t.s.throwing = 1
 	panic(thrown{})
@@ -50,7 +53,33 @@ func (s *State) errorInHandler() Value { return newString("error in error handli
 // stop ends the run with err; nothing in Lua can catch it.
 func (s *State) stop(err error) {
 	s.stopErr = err
-	s.cur.raise(Nil)
+	s.cur.raise(Nil, false)
+}
+
+// CallOrUndo is Call1 for a function that must be all or nothing. If fn raises an error, undo runs before anything sees that error,
+// even the handler of an xpcall. The error keeps its place, and is not Deliberate. undo does not run if the run is stopped.
+func (c *Call) CallOrUndo(undo func(), fn Value, args ...Value) Value {
+	s, t := c.s, c.t
+	handler, returned := t.handler, false
+	t.handler = -1
+	defer func() {
+		t.handler = handler
+		if returned || s.throwing == 0 || s.stopErr != nil {
+			return
+		}
+		undo()
+		s.errDeliberate = false
+		if handler >= 0 {
+			if _, ok := recover().(thrown); !ok {
+				panic("lua: a panic that is not an error went through CallOrUndo")
+			}
+			s.throwing = 0
+			t.throw(s.errValue)
+		}
+	}()
+	v := c.Call1(fn, args...)
+	returned = true
+	return v
 }
 
 // runtimeError raises a text that begins with the position of the running Lua function (luaG_runerror).

@@ -39,7 +39,8 @@ func baseAssert(c *Call) int {
 	if c.CheckAny(1).Truthy() {
 		return c.ReturnArgs(1)
 	}
-	c.Errorf("%s", c.OptString(2, "assertion failed!"))
+	text := formatC("%s", []any{c.OptString(2, "assertion failed!")})
+	c.t.throwAs(c.NewText(c.Where(1)+text), true)
 	return 0
 }
 
@@ -85,7 +86,7 @@ func baseError(c *Call) int {
 		c.s.copyBytes(dst[copy(dst, place):], text)
 		v = located
 	}
-	c.Throw(v)
+	c.t.throwAs(v, true)
 	return 0
 }
 

@@ -82,7 +82,7 @@ func (s *State) leave(err **Error) {
 		if _, ok := recover().(thrown); !ok {
 			panic("lua: a panic that is not an error went through a run")
 		}
-		*err = &Error{Value: s.errValue, Trace: s.errTrace, Stop: s.stopErr, stack: s.cur.traceback()}
+		*err = &Error{Value: s.errValue, Trace: s.errTrace, Stop: s.stopErr, Deliberate: s.errDeliberate, stack: s.cur.traceback()}
 		if s.stopErr != nil {
 			(*err).Value = Nil
 		}

@@ -60,6 +60,8 @@ type runState struct {
 
 	main, cur *Thread
 
+	errDeliberate bool // see Error.Deliberate
+
 	errValue Value // what is being thrown
 	throwing uint8 // 1 while an error unwinds the stack
 	errTrace Trace
@@ -293,6 +295,8 @@ type Error struct {
 	Trace Trace
 	// Stop is the error of Budget.OnSlice, or ErrMemory, if the run was stopped from outside.
 	Stop error
+	// Deliberate says that the code has raised the error itself, with error or assert.
+	Deliberate bool
 
 	stack *[]StackEntry // a pointer keeps Error comparable
 }

@@ -132,7 +132,7 @@ func (t *Thread) growCalls() {
 		n = maxCallDepth + extraCalls
 		if len(t.ci) >= n {
 			t.depth--
-			t.raise(t.s.errorInHandler())
+			t.raise(t.s.errorInHandler(), false)
 		}
 	}
 	t.s.charge(int64(n-len(t.ci)) * int64(unsafe.Sizeof(callInfo{})))

@@ -167,8 +167,9 @@ func scripts(v *Values) []Parameter {
 			Summary: "The number of entries in SCRIPT ERRORS; 0 disables the log. An extension."},
 		{Name: "script-errors-redact", Default: "no", Value: Bool{&v.ScriptErrorsRedact},
 			Summary: "Keeps keys, arguments, messages and recordings out of SCRIPT ERRORS, SCRIPT STATS and TRIGGER LIST. An extension."},
-		{Name: "script-rollback", Default: "no", Value: Bool{&v.ScriptRollback},
-			Summary: "Rolls back a script's writes when it raises an error. An extension."},
+		{Name: "script-rollback", Default: "accidents", Value: Enum{&v.ScriptRollback, []string{"accidents", "yes", "no"}},
+			Summary: "Which failures roll a script back: `accidents` (a failing command, a runtime error or a limit), " +
+				"`yes` (also `error` and `assert`) or `no` (none, as in Redis). An extension."},
 		{Name: "script-concurrency", Default: "yes", Value: Bool{&v.ScriptConcurrency},
 			Summary: "Preempts a slow script so that commands on other keys can run. An extension."},
 		{Name: "search-exact-vectors", Default: "no", Value: Bool{&v.SearchExactVectors},

@@ -56,7 +56,8 @@ type Values struct {
 	ScriptMaxMemory, ScriptMaxSource int
 	ShutdownTimeout                  int // s
 	ScriptDebugTimeout               int // s
-	ScriptRollback, MultiRollback    bool
+	ScriptRollback                   string
+	MultiRollback                    bool
 	ScriptErrorsMaxLen               int
 	ScriptErrorsRedact               bool
 	LuaCompile                       string

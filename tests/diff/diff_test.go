@@ -32,7 +32,7 @@ const roundLen = 600
 func TestSameReplies(t *testing.T) {
 	t.Setenv("LC_ALL", "C") // the peers' SORT ALPHA follows the locale
 	bin := proctest.Build(t)
-	own := proctest.Start(t, bin, "--set", "enable-debug-command=yes")
+	own := proctest.Start(t, bin, "--set", "enable-debug-command=yes", "--set", "script-rollback=no")
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {
 			p := &pair{redis: peer.Start(t, "--enable-debug-command", "yes"), own: own, peer: peer}

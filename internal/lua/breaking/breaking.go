@@ -37,7 +37,8 @@ func Between(served, next []Library) (changes []string) {
 		var found []string
 		switch {
 		case now != nil:
-			found = append(compareFlags(old, now, "FCALL_RO and live queries"), compareHeaders(old.header, now.header)...)
+			found = slices.Concat(compareFlags(old, now, "FCALL_RO and live queries"), compareChecks(old, now),
+				compareHeaders(old.header, now.header))
 		case !after.computed:
 			found = []string{"the function was removed"}
 		case !mentions(next, id):
@@ -169,11 +170,27 @@ func compareFlags(old, now *function, readers string) (changes []string) {
 	if only(old, now, "allow-cross-slot-keys") {
 		changes = append(changes, "the flag allow-cross-slot-keys was removed, so calls that use several slots would fail")
 	}
-	if only(now, old, "check-keys") {
-		changes = append(changes, "the flag check-keys was added, so calls with a key prefix or other keys than the templates' would fail")
-	}
 	if only(now, old, "no-cluster") {
 		changes = append(changes, "the flag no-cluster was added, so calls in a cluster would fail")
 	}
 	return changes
+}
+
+// compareChecks reports that the server would enforce key templates which it has not enforced so far.
+func compareChecks(old, now *function) []string {
+	if now.enforced() <= old.enforced() || slices.Contains(old.flags, "") {
+		return nil
+	}
+	return []string{"the server would enforce its key templates, so calls with a key prefix or other keys would fail"}
+}
+
+// enforced returns how many of the function's key templates and (caller) arguments the server enforces.
+func (f *function) enforced() (n int) {
+	if f.header == nil || !slices.Contains(f.flags, "check-keys") && !slices.Contains(f.flags, "run-as-owner") {
+		return 0
+	}
+	if n = len(f.header.Keys) - len(f.header.GivenKeys()); n == 0 && f.header.NamesCaller() {
+		return 1
+	}
+	return n
 }

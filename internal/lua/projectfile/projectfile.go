@@ -20,10 +20,9 @@ import (
 
 // Settings is the content of the file.
 type Settings struct {
-	BreakingChanges *string  `json:"breaking_changes"` // "refuse" or "warn"; a pointer, so that null does not pass for the default
-	Clients         []Client `json:"clients"`
-	Prelude         string   `json:"prelude"` // package project applies it
-	Exclude         []string `json:"exclude"` // likewise
+	Clients []Client `json:"clients"`
+	Prelude string   `json:"prelude"` // package project applies it
+	Exclude []string `json:"exclude"` // likewise
 }
 
 // Client is a generated client that `evald dev` keeps up to date.
@@ -53,8 +52,7 @@ func (s *Settings) Decode(text []byte) error {
 				return fmt.Errorf(`%s: want a list such as ["vendor", "templates/*.lua"]`, what)
 			}
 		}
-		return fmt.Errorf(`%s: want settings such as {"breaking_changes": "refuse", "clients": [{"language": "ts", "out": "shop.ts"}]}`,
-			what)
+		return fmt.Errorf(`%s: want settings such as {"clients": [{"language": "ts", "out": "shop.ts"}]}`, what)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (m *Migration) conclude(list []omission) {
 // settings names the parameters that change what an application sees.
 func (v *inventory) settings() {
 	for _, name := range []string{"maxmemory-policy", "notify-keyspace-events", "maxmemory", "timeout", "proto-max-bulk-len",
-		"multi-rollback", "call-id-ttl", "call-id-max-memory", "trigger-max-runtime"} {
+		"script-rollback", "multi-rollback", "call-id-ttl", "call-id-max-memory", "trigger-max-runtime"} {
 		from, onSource := v.from.config[name]
 		to, onTarget := v.to.config[name]
 		v.add(onSource && from != to && (onTarget || from == "yes"), false,

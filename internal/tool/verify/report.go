@@ -42,6 +42,8 @@ type Difference struct {
 	Line      int       `json:"line,omitempty"`
 	Call      string    `json:"call,omitempty"`
 	Inherited bool      `json:"inherited,omitempty"` // a key of the call differed before it
+	// Rollback names a side if the script has raised the same error on both, and that side rolls back more failures than the other.
+	Rollback string `json:"rollback,omitempty"`
 }
 
 // Row counts the calls of a script, function or command. Each is in one of Equal, Depends, Raced, Different and Skipped.
@@ -228,6 +230,8 @@ func (r *Report) WriteDifferences(w io.Writer) {
 		d, note := row.First, ""
 		if d.Inherited {
 			note = " (its keys differed before the call)"
+		} else if d.Rollback != "" {
+			note = " (the script failed after a write, which " + d.Rollback + " rolls back: see script-rollback)"
 		} else if row.Function && r.Tolerance > 0 {
 			note = " (a function reads each server's own clock)"
 		}

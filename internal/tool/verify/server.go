@@ -38,6 +38,7 @@ type Server struct {
 	pending  int // requests in out
 	probeSHA string
 	monitor  *Server // nil if MONITOR is not available
+	rollback string  // its script-rollback; "no" for Redis
 }
 
 // NewServer takes a connection that speaks RESP2. The caller closes it.

@@ -96,7 +96,10 @@ func New(o Options) (*Verifier, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.probeSHA, v.report.Sides[side] = sha.Text, s.Name
+		s.probeSHA, s.rollback, v.report.Sides[side] = sha.Text, "no", s.Name
+		if setting, err := s.Do("CONFIG", "GET", "script-rollback"); err == nil && len(setting.Elems) == 2 {
+			s.rollback = setting.Elems[1].Text
+		}
 	}
 	s, err := v.snapshots([]monitorlog.Key{{}}, noValues)
 	if err != nil {
@@ -269,6 +272,8 @@ func (v *Verifier) judge(u *unit) {
 		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}), b.undeclared)
 		if first != second {
 			d = differ("reply", first, second)
+		} else if d != nil && a.reply.Kind == '-' && (c.IsScript() || c.IsFunction()) && strings.Contains(a.reply.Text, " script: ") {
+			d.Rollback = v.rollbackSide()
 		} else if d == nil && b.gap > v.tolerance() {
 			d = differ("TTL that the call read", "its own", fmt.Sprintf("at least %d ms more or less", b.gap))
 		}
@@ -290,6 +295,19 @@ func (v *Verifier) judge(u *unit) {
 		if a.reply.Kind == '-' && d == nil {
 			row.Errors++
 		}
+	}
+}
+
+// rollbackSide returns the name of the server that rolls back more failed scripts than the other, or "".
+func (v *Verifier) rollbackSide() string {
+	order := []string{"no", "accidents", "yes"}
+	switch a, b := v.Servers[0], v.Servers[1]; {
+	case a.rollback == b.rollback:
+		return ""
+	case slices.Index(order, a.rollback) > slices.Index(order, b.rollback):
+		return a.Name
+	default:
+		return b.Name
 	}
 }
 

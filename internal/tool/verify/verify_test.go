@@ -158,3 +158,17 @@ func TestKeysExpireByTheLogsClock(t *testing.T) {
 		}
 	}
 }
+
+func TestRollbackIsNamed(t *testing.T) {
+	p := newPair(t)
+	p.check(p.OnBoth("SET", "text", "10.50"))
+	_, err := p.Servers[0].Do("CONFIG", "SET", "script-rollback", "no")
+	p.check(err)
+	p.Servers[1].Name = "second"
+	p.Verifier, err = New(p.Options)
+	p.check(err)
+	p.eval("redis.call('SET', 'k', 1) redis.call('INCR', 'text')", "", "")
+	if r, text := p.finish(); !r.Differs() || !strings.Contains(text, "failed after a write, which second rolls back: see script-rollback") {
+		t.Errorf("the report does not name the rollback:\n%s", text)
+	}
+}

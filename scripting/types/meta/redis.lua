@@ -88,7 +88,7 @@ function redis.debug(...) end
 ---| 'allow-stale' # it may run on a replica that has lost its master
 ---| 'no-cluster' # it refuses to run in a cluster
 ---| 'allow-cross-slot-keys' # its keys may be in several slots
----| 'rollback' # evald: an error rolls back its writes
+---| 'rollback' # evald: error() and assert roll back its writes too
 ---| 'check-keys' # evald: the server refuses keys other than those of the templates in the function's header
 ---| 'run-as-owner' # evald: it has the permissions of its library's owner, not of its caller
 
