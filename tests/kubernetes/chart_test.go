@@ -260,7 +260,7 @@ func TestHTTPVariables(t *testing.T) {
 		"":                                     "HTTP 9121: CONSOLE=no HTTP_BIND=* HTTP_PASSWORD= HTTP_PORT=9121 HTTP_TLS=no",
 		port:                                   "HTTP 8080: CONSOLE=no HTTP_BIND=* HTTP_PASSWORD= HTTP_PORT=8080 HTTP_TLS=no",
 		bind:                                   "HTTP 9121: CONSOLE=no HTTP_BIND=0.0.0.0 HTTP_PASSWORD= HTTP_PORT=9121 HTTP_TLS=no",
-		port + "," + bind:                      "HTTP 8080: HTTP_BIND=0.0.0.0 HTTP_PORT=8080 HTTP_TLS=no",
+		port + "," + bind:                      "HTTP 8080: CONSOLE=no HTTP_BIND=0.0.0.0 HTTP_PASSWORD= HTTP_PORT=8080 HTTP_TLS=no",
 		"{name: EVALD_HTTP_TLS, value: 'Yes'}": "HTTPS 9121: CONSOLE=no HTTP_BIND=* HTTP_PASSWORD= HTTP_PORT=9121 HTTP_TLS=Yes",
 		"{name: EVALD_CONSOLE, value: 'yes'}":  "HTTP 9121: CONSOLE=yes HTTP_BIND=* HTTP_PASSWORD= HTTP_PORT=9121 HTTP_TLS=no",
 	} {

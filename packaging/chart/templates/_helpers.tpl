@@ -71,9 +71,8 @@ missing, and is read as in (.Values.tls).enabled.
 {{- end -}}
 
 {{/*
-The variables of the HTTP port that env does not set, as a YAML list. A release whose env has both the port and the bind address
-has opened it on purpose, and keeps its console and its choice of a password. EVALD_HTTP_TLS is set even to evald's default, so that
-neither envFrom nor a configuration file can make the probe fail.
+The variables of the HTTP port that env does not set, as a YAML list.
+EVALD_HTTP_TLS is set even to evald's default, so that neither envFrom nor a configuration file can make the probe fail.
 */}}
 {{- define "evald.httpEnv" -}}
 {{- $user := include "evald.userEnv" . | fromJson -}}
@@ -86,14 +85,12 @@ neither envFrom nor a configuration file can make the probe fail.
 {{- if not $user.EVALD_HTTP_BIND }}
 - {name: EVALD_HTTP_BIND, value: "*"}
 {{- end }}
-{{- if not (and $user.EVALD_HTTP_PORT $user.EVALD_HTTP_BIND) }}
 {{- if not $user.EVALD_HTTP_PASSWORD }}
 - name: EVALD_HTTP_PASSWORD
   valueFrom: {secretKeyRef: {name: {{ include "evald.secretName" . | quote }}, key: {{ include "evald.passwordKey" . | quote }}}}
 {{- end }}
 {{- if not $user.EVALD_CONSOLE }}
 - {name: EVALD_CONSOLE, value: "no"}
-{{- end }}
 {{- end }}
 {{- end -}}
 
