@@ -119,6 +119,9 @@ type Env struct {
 	Standalone bool
 	// HasCallbacks, if set, reports whether a database has triggers or jobs registered.
 	HasCallbacks func(db int) bool
+	// GuardStream, if set, is called before XADD or XTRIM changes a stream that triggers may watch. It returns the trim without the
+	// entries that wait for a consumer. Only a call that adds can be refused.
+	GuardStream func(c *Ctx, s *stream.Stream, adds bool, trim stream.TrimSpec) (stream.TrimSpec, error)
 	// Unmetered, if set, runs work that does not count for the run-time limit of the running script.
 	Unmetered func(work func())
 	// Offload, if set, runs work on another goroutine and serves other clients until it has returned. It can raise engine.Conflict.

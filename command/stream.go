@@ -78,6 +78,18 @@ type trimming struct {
 	refs  refPolicy
 }
 
+// guard applies Env.GuardStream.
+func (t *trimming) guard(c *Ctx, s *engine.Stream, adds bool) (err error) {
+	if !c.KS.Watched || c.Env.GuardStream == nil {
+		return nil
+	}
+	if !t.given {
+		t.spec.MaxLen = math.MaxUint64
+	}
+	t.spec, err = c.Env.GuardStream(c, s.Data(), adds, t.spec)
+	return err
+}
+
 // trimParser reads the options that XADD and XTRIM share.
 type trimParser struct {
 	trimming
@@ -264,6 +276,9 @@ func addEntry(c *Ctx, n *newID, pairs [][]byte, noCreate bool, t *trimming) erro
 	if !s.Exists() {
 		s.Create()
 	}
+	if err := t.guard(c, &s, true); err != nil { // never for a new stream
+		return err
+	}
 	s.Add(id, pairs)
 	if n.producer != nil {
 		s.Remember(n.producer, n.message, id)
@@ -299,6 +314,9 @@ func xtrim(c *Ctx) error {
 	}
 	n := 0
 	if s.Exists() {
+		if err := t.guard(c, &s, false); err != nil {
+			return err
+		}
 		if n = t.trim(c, &s); n > 0 {
 			s.Finish(engine.EventStream, "xtrim", n)
 		}

@@ -359,6 +359,23 @@ func (v *Version) StreamMeta() stream.Meta {
 	return stream.DecodeMeta(row)
 }
 
+// StreamGroup returns the position of a stream's consumer group, or nil if there was no such group.
+func (v *Version) StreamGroup(name string) *stream.Group {
+	row, ok := v.element(stream.AppendGroupKey(v.number[:0], name))
+	if !ok {
+		return nil
+	}
+	g := &stream.Group{Name: name}
+	g.DecodePosition(row)
+	return g
+}
+
+// StreamNow returns a stream with its later changes, for reading, and whether the running unit has deleted it.
+func (v *Version) StreamNow() (s *stream.Stream, deleted bool) {
+	o := v.slot()
+	return o.v.(*bigStream).s, o.gone
+}
+
 // PeekStream returns a stream, even an expired one, or nil. It notes no read, so it is only for statistics.
 func (db *DB) PeekStream(key []byte) *stream.Stream {
 	if e := db.dict.Find(key); e != nil && entryKind(e) == KindStream {

@@ -33,11 +33,12 @@ type callbackHost struct {
 func (h *callbackHost) connect(s *Server) {
 	h.s, h.owner, h.setUser = s, s.table.Find([]byte("trigger|owner")), s.table.Find([]byte("acl|setuser"))
 	h.quietUntil = map[string]int64{}
-	s.env.HasCallbacks = s.triggers.Uses
+	s.env.HasCallbacks, s.env.GuardStream = s.triggers.Uses, s.triggers.GuardStream
 	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
 		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
 		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) }, MaxLetterMemory: h.maxLetterMemory,
+		MaxBacklogMemory: h.maxBacklogMemory, Muted: h.muted,
 		Failed: h.failed, HasUser: func(name string) bool { return s.acl.Users[name] != nil },
 	})
 }
@@ -131,6 +132,21 @@ func (h *callbackHost) maxLetterMemory() int64 {
 		limit = min(limit, forData/20)
 	}
 	return limit
+}
+
+// maxBacklogMemory is 256 MB, or a tenth of the memory for data if that is less.
+func (h *callbackHost) maxBacklogMemory() int64 {
+	const most = 256 << 20
+	if forData := int64(h.s.config.MaxMemory) - h.s.memory.startup; forData > 0 {
+		return min(most, forData/10)
+	}
+	return most
+}
+
+// muted reports whether a call comes from a connection with CLIENT TRIGGERS OFF.
+func (h *callbackHost) muted(x *command.Ctx) bool {
+	c := h.s.running.client
+	return c != nil && c.Triggers != 0 && x.Client != command.Client(h.client)
 }
 
 // applyLetterMemory applies a new limit to the stored dead letters. A start does not, so an upgrade drops none while memory lasts.

@@ -187,7 +187,7 @@ func (s *Stream) Put(key, value []byte, limits Limits) error {
 			return fmt.Errorf("%w: group of %d bytes", ErrBadRow, len(value))
 		}
 		g, _ := s.CreateGroup(k.group, ID{}, 0)
-		g.LastID, g.EntriesRead = DecodeID(value), int64(binary.BigEndian.Uint64(value[IDSize:]))
+		g.DecodePosition(value)
 		return nil
 	}
 	g := s.Group(k.group)
@@ -365,4 +365,9 @@ func DecodePairs(dst [][]byte, value []byte) ([][]byte, error) {
 		return dst, fmt.Errorf("%w: entry of %d bytes", ErrBadRow, len(value))
 	}
 	return dst, nil
+}
+
+// DecodePosition sets LastID and EntriesRead from the value of the group's row.
+func (g *Group) DecodePosition(value []byte) {
+	g.LastID, g.EntriesRead = DecodeID(value), int64(binary.BigEndian.Uint64(value[IDSize:]))
 }

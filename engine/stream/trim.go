@@ -10,6 +10,16 @@ type TrimSpec struct {
 	MinID       ID
 	Approximate bool
 	Limit       int64
+
+	keeps    bool // see Keep
+	keepFrom ID
+}
+
+// Keep exempts the entries from an ID on from the trim.
+func (spec *TrimSpec) Keep(from ID) {
+	if !spec.keeps || from.Less(spec.keepFrom) {
+		spec.keeps, spec.keepFrom = true, from
+	}
 }
 
 // TrimLimit is the Limit of approximate trimming when none is given: a hundred nodes.
@@ -35,11 +45,9 @@ func (s *Stream) Trim(spec TrimSpec, visit func(*Iterator)) int {
 		if spec.Limit > 0 && deleted+int64(live) > spec.Limit {
 			break
 		}
-		var whole bool
-		if spec.ByID {
-			whole = n.lastID().Less(spec.MinID)
-		} else {
-			whole = uint64(s.length-live) >= spec.MaxLen
+		whole := spec.ByID || uint64(s.length-live) >= spec.MaxLen
+		if whole && (spec.ByID || spec.keeps) { // only now is the last ID worth decoding
+			whole = spec.covers(n.lastID(), s.length)
 		}
 		if !whole {
 			if !spec.Approximate {
@@ -91,7 +99,10 @@ func (s *Stream) TrimFunc(spec TrimSpec, remove func(ID) bool) (removed int) {
 
 // covers reports whether the entry id is to be trimmed from a stream of that length.
 func (spec *TrimSpec) covers(id ID, length int) bool {
-	if spec.ByID {
+	switch {
+	case spec.keeps && !id.Less(spec.keepFrom):
+		return false
+	case spec.ByID:
 		return id.Less(spec.MinID)
 	}
 	return uint64(length) > spec.MaxLen
@@ -111,7 +122,7 @@ func (s *Stream) trimWithin(i int, spec TrimSpec, visit func(*Iterator)) (delete
 	fields, _ := n.master()
 	for p := n.start() + n.trimmed; p < n.end(); {
 		e := n.entryAt(p, fields)
-		if spec.ByID && !e.id.Less(spec.MinID) || !spec.ByID && uint64(s.length) <= spec.MaxLen {
+		if !spec.covers(e.id, s.length) {
 			break
 		}
 		p = n.after(&e)

@@ -181,7 +181,7 @@ func (d *Dispatcher) Refresh() {
 	if d.catalog.stale {
 		d.bind()
 	}
-	d.prefixes = d.newest
+	d.prefixes, d.ungrouped = d.newest, nil
 }
 
 func (d *Dispatcher) bind() {

@@ -10,6 +10,9 @@ import (
 
 // streamChanged reacts to a change of a key under a consumer's prefix, which d.old and d.new describe.
 func (d *Dispatcher) streamChanged(b *binding, e *Event, refusable bool) error {
+	if e.Old.Type() == engine.TypeStream {
+		d.countDiscarded(b)
+	}
 	if !refusable || e.New.Type() != engine.TypeStream {
 		return nil
 	}
@@ -46,8 +49,11 @@ func (d *Dispatcher) follow(b *binding, key []byte, before stream.Meta) int64 {
 	}
 	if g == nil {
 		read := int64(before.EntriesAdded)
-		if before == (stream.Meta{}) { // what was trimmed before it got here is not lost
-			read = int64(s.Data().Meta().EntriesAdded) - int64(s.Len())
+		if before == (stream.Meta{}) { // what was removed before it got here is not lost
+			var ok bool
+			if read, ok = d.ungrouped[s.Data()]; !ok {
+				read = removedEntries(s.Data())
+			}
 		}
 		s.CreateGroup([]byte(b.Name), before.LastID, read)
 		g = s.Data().Group([]byte(b.Name))
@@ -56,9 +62,8 @@ func (d *Dispatcher) follow(b *binding, key []byte, before stream.Meta) int64 {
 	if !behind && added > 0 && g.EntriesRead != added { // after XGROUP CREATE or SETID
 		s.SetGroup(g, g.LastID, added)
 	}
-	q := d.queue(&b.Registration, b.DB)
-	if _, ok := q.Get(key); !ok {
-		d.put(q, job{key: key, due: d.ks.Now()})
+	if !d.hasJob(b, key) {
+		d.put(d.queue(&b.Registration, b.DB), job{key: key, due: d.ks.Now()})
 		if behind { // a refusal would undo the job, and the backlog would never shrink
 			return 0
 		}
@@ -92,12 +97,9 @@ func (d *Dispatcher) nextEntry(b *binding, j *job, e *Event) bool {
 	e.ID = it.ID().AppendText(nil)
 	e.Args, _ = stream.DecodePairs(nil, it.AppendPairs(nil))
 	if it.ID() == data.FirstID() {
-		d.skip(b, &s, g, g.LastID, added-int64(data.Len()))
+		d.skip(b, &s, g, g.LastID, removedEntries(data))
 	} else if g.EntriesRead == stream.UnknownRead { // after XGROUP SETID
-		for added--; it.Next(); {
-			added--
-		}
-		d.skip(b, &s, g, g.LastID, added)
+		d.skip(b, &s, g, g.LastID, added-unread(data, g))
 	}
 	if !j.about(string(e.ID)) {
 		e.Attempt, j.args = 1, append(j.args[:0], e.ID)
@@ -108,7 +110,7 @@ func (d *Dispatcher) nextEntry(b *binding, j *job, e *Event) bool {
 // skip moves a group over entries that were removed before their turn.
 func (d *Dispatcher) skip(b *binding, s *engine.Stream, g *stream.Group, last stream.ID, read int64) {
 	if g.EntriesRead != stream.UnknownRead {
-		b.lost += max(0, read-g.EntriesRead)
+		d.lose(b, read-g.EntriesRead)
 	}
 	s.SetGroup(g, last, read)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/feature/disclose"
 )
 
@@ -45,6 +46,10 @@ type Host struct {
 	MaxRuntime func() int64
 	// MaxLetterMemory returns how many bytes all dead letters together may take.
 	MaxLetterMemory func() int64
+	// MaxBacklogMemory returns how many bytes the waiting entries of a stream may take while they hold up its trims.
+	MaxBacklogMemory func() int64
+	// Muted reports whether the writes of a call fire nothing.
+	Muted func(c *command.Ctx) bool
 	// Failed, if set, hears of each failure that no client gets as its reply. A unit that runs again repeats it.
 	Failed func(Failure)
 }
@@ -106,6 +111,9 @@ type firing struct {
 	cascade  int64  // ns left for the calls that triggers cause
 	event    Event
 	old, new engine.Version
+
+	// ungrouped has the streams that the unit has added to while they lacked a consumer's group, with their removedEntries before that.
+	ungrouped map[*stream.Stream]int64
 }
 
 // A move records that trigger i of a key had seen its history up to a position.

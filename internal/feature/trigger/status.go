@@ -23,7 +23,7 @@ type Status struct {
 	// On this node, since its start.
 	Calls, Errors int64
 	Missed        int64 // events during a pause
-	Lost          int64 // stream entries that were removed before their turn
+	Lost          int64 // stream entries that were deleted before their turn
 	Dropped       int64 // dead letters beyond the limit
 	LastError     string
 
