@@ -92,7 +92,7 @@ func (m *memoryUse) evictTo(limit int64) bool {
 	before, evicted := least, m.ks.Stats().Evicted
 	budget := evictBudget * int64(m.config.EvictionTenacity+1) / 11
 	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
-		found = m.ownUnit(func() {
+		found = !m.lettersStopEviction() && m.ownUnit(func() {
 			var n int
 			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory-m.live.Memory(),
 				removalBatch(m.ks, evictBatch))
@@ -111,5 +111,5 @@ func (m *memoryUse) evictTo(limit int64) bool {
 	return !m.stuck || m.ks.Frozen()
 }
 
-// evictionProgress returns the memory that eviction must lower. It leaves out dead letters, which stop growing at their limit.
+// evictionProgress returns the memory that eviction must lower. It leaves out dead letters, which lettersStopEviction bounds.
 func (m *memoryUse) evictionProgress() int64 { return m.used() - m.triggers.LetterMemory() }

@@ -4,6 +4,7 @@ package server
 
 import (
 	"maps"
+	"math"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -124,14 +125,17 @@ func (h *callbackHost) preempt(now int64) {
 	h.preempting = false
 }
 
-// maxLetterMemory leaves most of maxmemory to the keys, because dead letters are not evicted.
 func (h *callbackHost) maxLetterMemory() int64 {
-	s := h.s
-	limit := int64(s.config.TriggerLetterMemory)
-	if forData := int64(s.config.MaxMemory) - s.memory.startup; forData > 0 { // else dropping them all would not help
-		limit = min(limit, forData/20)
+	if limit := h.s.config.TriggerLetterMemory; limit >= 0 {
+		return int64(limit)
 	}
-	return limit
+	return math.MaxInt64
+}
+
+// lettersStopEviction reports whether failing evict triggers have filled a twentieth of the memory for data with dead letters.
+// Further eviction would turn the whole cache into letters, which take more memory than their keys.
+func (m *memoryUse) lettersStopEviction() bool {
+	return m.ks.Watched && m.triggers.EvictionLetterMemory() > max(0, int64(m.config.MaxMemory)-m.startup)/20
 }
 
 // maxBacklogMemory is 256 MB, or a tenth of the memory for data if that is less.

@@ -52,7 +52,7 @@ type Values struct {
 	CallIDTTL, CallIDMaxMemory       int // s, bytes
 	BusyThreshold, ScriptMaxRuntime  int // ms
 	TriggerMaxRuntime                int // ms
-	TriggerLetterMemory              int // bytes
+	TriggerLetterMemory              int // bytes; -1: no limit
 	ScriptMaxMemory, ScriptMaxSource int
 	ShutdownTimeout                  int // s
 	ScriptDebugTimeout               int // s

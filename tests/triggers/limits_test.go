@@ -67,9 +67,22 @@ const failingEviction = `load a
   redis.register_trigger{name = 'out', prefix = 'k', on = {'evict', 'expire'}, callback = function(e) e:odl() end}
 `
 
-func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
+func TestFailingEvictionTriggerStopsEviction(t *testing.T) {
+	l := newLab(t, false)
+	l.play(failingEviction + `EVAL "for i = 1, 800 do redis.call('SET', 'k' .. i, string.rep('x', 10000)) end" 0`)
+	l.play(fmt.Sprintf("CONFIG SET maxmemory-policy allkeys-lru maxmemory %d", l.stat("used_memory")-100_000))
+	l.play("await SET new 1 => -OOM ...\nSET new 1 => -OOM ...")
+	kept, dropped, evicted := l.stat("dead_letters"), l.stat("dead_letters_dropped"), l.stat("evicted_keys")
+	if evicted == 0 || evicted > 80 || kept != evicted || dropped != 0 {
+		t.Errorf("of %d evictions among 800 keys, %d have a dead letter and %d are dropped", evicted, kept, dropped)
+	}
+	l.play("TRIGGER PAUSE out\nawait SET new 1 => OK")
+}
+
+func TestLimitedLettersLetEvictionContinue(t *testing.T) {
 	for _, size := range []int{100, 10_000} {
 		l := newLab(t, false)
+		l.play(fmt.Sprint("CONFIG SET trigger-dead-letter-max-memory ", 25*size))
 		l.play(failingEviction + fmt.Sprintf(`EVAL "for i = 1, 800 do redis.call('SET', 'k' .. i, string.rep('x', %d)) end" 0`, size))
 		l.play(fmt.Sprintf("CONFIG SET maxmemory-policy allkeys-lru maxmemory %d", l.stat("used_memory")))
 		for i := range 200 {
@@ -86,7 +99,7 @@ func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
 	}
 }
 
-// TestStoreFullOfDeadLettersRecovers gives a server more dead letters than maxmemory, as a release without their limit may.
+// TestStoreFullOfDeadLettersRecovers gives a server more dead letters than maxmemory, and a limit for them.
 func TestStoreFullOfDeadLettersRecovers(t *testing.T) {
 	testtier.Slow(t)
 	bin, dir := proctest.Build(t), t.TempDir()
@@ -100,5 +113,6 @@ await TRIGGER LIST => ...dead_letters 200 ...
 SET kept 1`)
 	run("TRIGGER LIST => ...dead_letters 200 ...", "--set", "trigger-dead-letter-max-memory=1mb")
 	run("SET new 1 => OK\nGET kept => 1\nTRIGGER LIST => !...dead_letters 0 ...\nDEBUG CHECK => OK",
-		"--set", "maxmemory=10mb", "--set", "maxmemory-policy=allkeys-lru", "--set", "enable-debug-command=yes")
+		"--set", "maxmemory=10mb", "--set", "maxmemory-policy=allkeys-lru", "--set", "enable-debug-command=yes",
+		"--set", "trigger-dead-letter-max-memory=200kb")
 }

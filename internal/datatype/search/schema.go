@@ -35,6 +35,7 @@ type schema struct {
 	stopwords    map[string]bool
 	ownStopwords bool
 	noHighlight  bool
+	skipsScan    bool         // the user wanted to leave out the keys that existed, but it covers them: see refuseSkipping
 	needsV8      bool         // release 0.3.0 cannot parse it
 	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field
@@ -118,8 +119,8 @@ func (s *schema) parseOptions(a *args) {
 			s.filter = &indexFilter{text: a.next(option)}
 		case "NOHL":
 			s.noHighlight = true
-		case "SKIPINITIALSCAN": // it skips nothing: every node must derive the same content from the keys
-			s.needsV8 = true
+		case "SKIPINITIALSCAN":
+			s.skipsScan, s.needsV8 = true, true
 		case "MAXTEXTFIELDS": // it always holds
 		default:
 			unsupported("index option", option)

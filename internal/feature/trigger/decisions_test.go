@@ -58,7 +58,7 @@ func (l *lab) runAt(now int64) {
 
 func (l *lab) deadLetters(name string) (list []letter) {
 	l.unit(func() {
-		for _, ref := range l.letters(name) {
+		for _, ref := range l.letters(name, 0, 1<<40) {
 			list = append(list, ref.read())
 		}
 	})
@@ -218,8 +218,7 @@ func TestDeadLetterTrimming(t *testing.T) {
 		wantB   int
 	}{
 		{name: "within the limits", a: 5, b: 2, wantA: 5, wantB: 2},
-		{name: "at the count limit", a: maxLetters, b: 1, wantA: maxLetters, wantB: 1},
-		{name: "over the count limit", a: maxLetters + 3, b: 1, wantA: maxLetters, wantB: 1},
+		{name: "their number has no limit", a: 10_003, b: 1, wantA: 10_003, wantB: 1},
 		{name: "the largest queue loses, not the oldest", a: 20, b: 2, fitting: 10, wantA: 8, wantB: 2},
 		{name: "two large queues share the memory", a: 20, b: 14, fitting: 10, wantA: 5, wantB: 5},
 	} {

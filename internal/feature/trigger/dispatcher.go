@@ -86,9 +86,9 @@ type Dispatcher struct {
 	slotChanges uint64                       // that the crons reflect
 	batch       [engine.PrefetchBatch][]byte // keys of the jobs that run next
 	lastLetter  int64                        // the newest id of a dead letter
-	untrimmed   bool                         // dead letters may exceed their limits
+	untrimmed   bool                         // dead letters may exceed their limit
 	trimFailed  bool                         // the last TrimLetters was undone
-	dropped     map[string]int64             // dead letters beyond the limits, by the name of their registration
+	dropped     map[string]int64             // dead letters beyond the limit, by the name of their registration
 	inJobs      bool                         // RunDue is running, and perhaps preempted
 	redact      bool                         // see RedactErrors
 	encoded     []byte                       // scratch

@@ -6,6 +6,7 @@ package trigger
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"slices"
 
 	"github.com/evald/evald/command"
@@ -77,37 +78,47 @@ func (r letterRef) read() (l letter) {
 	return l
 }
 
-// letters returns the dead letters of a name, oldest first.
-func (d *Dispatcher) letters(name string) (list []letterRef) {
+// letters returns the oldest count dead letters of a name whose ids are above after, oldest first.
+func (d *Dispatcher) letters(name string, after, count int64) (list []letterRef) {
+	keepOldest := func() {
+		slices.SortFunc(list, func(a, b letterRef) int { return cmp.Compare(a.id, b.id) })
+		list = list[:min(count, int64(len(list)))]
+	}
 	d.ks.ReadAll()
+	newest := int64(math.MaxInt64) // that can be among them
 	for _, q := range d.ks.Queues() {
-		if q.Class == letterClass && q.Name == name {
-			for i := range q.Len() {
-				if !q.Foreign(i) {
-					list = append(list, letterRef{q, q.At(i).Time})
-				}
+		if q.Class != letterClass || q.Name != name {
+			continue
+		}
+		for i := range q.Len() {
+			if id := q.At(i).Time; id > after && id <= newest && !q.Foreign(i) {
+				list = append(list, letterRef{q, id})
+			}
+			if int64(len(list))/2 > count { // a page of millions of letters must not sort them all
+				keepOldest()
+				newest = list[len(list)-1].id
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b letterRef) int { return cmp.Compare(a.id, b.id) })
+	keepOldest()
 	return list
 }
 
 // chosenLetters returns the letters that a TRIGGER DEAD call selects: one by its id, or those within AFTER and COUNT.
 func (d *Dispatcher) chosenLetters(c *command.Ctx) ([]letterRef, error) {
-	list := d.letters(string(c.Args[2]))
+	name := string(c.Args[2])
 	if len(c.Args) == 5 {
 		id, err := c.Int(4)
 		if err != nil {
 			return nil, err
 		}
-		list = slices.DeleteFunc(list, func(r letterRef) bool { return r.id != id })
-		if len(list) == 0 {
+		list := d.letters(name, id-1, 1)
+		if len(list) == 0 || list[0].id != id {
 			return nil, command.Error("ERR no such dead letter")
 		}
 		return list, nil
 	}
-	count := int64(len(list))
+	after, count := int64(0), int64(math.MaxInt64)
 	for i := 4; i < len(c.Args); i += 2 {
 		if i+1 == len(c.Args) || !c.Is(i, "after") && !c.Is(i, "count") {
 			return nil, command.ErrSyntax
@@ -116,14 +127,14 @@ func (d *Dispatcher) chosenLetters(c *command.Ctx) ([]letterRef, error) {
 		case err != nil:
 			return nil, err
 		case c.Is(i, "after"):
-			list = slices.DeleteFunc(list, func(r letterRef) bool { return r.id <= n })
+			after = max(after, n)
 		case n < 1:
 			return nil, command.Error("ERR COUNT must be at least 1")
 		default:
 			count = n
 		}
 	}
-	return list[:min(count, int64(len(list)))], nil
+	return d.letters(name, after, count), nil
 }
 
 // dead is TRIGGER DEAD name LIST | RETRY | DROP [id | [AFTER id] [COUNT count]].

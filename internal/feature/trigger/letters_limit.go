@@ -1,13 +1,10 @@
 package trigger
 
-// The limits of dead letters: a number for each registration, and bytes for all together.
+// The memory of dead letters. They are dropped only beyond a limit that the operator has set.
 
 import "github.com/evald/evald/engine"
 
-// maxLetters is how many dead letters a registration keeps.
-const maxLetters = 10_000
-
-// CheckLetters announces that the dead letters may exceed their limits.
+// CheckLetters announces that the dead letters may exceed their limit.
 func (d *Dispatcher) CheckLetters() { d.untrimmed = true }
 
 // LettersUnchecked reports whether TrimLetters may have work.
@@ -23,6 +20,16 @@ func (d *Dispatcher) LetterMemory() (n int64) {
 	return n
 }
 
+// EvictionLetterMemory returns the bytes of the dead letters of the triggers that an eviction can fire.
+func (d *Dispatcher) EvictionLetterMemory() (n int64) {
+	for _, q := range d.ks.Queues() {
+		if b := d.byName[q.Name]; q.Class == letterClass && b != nil && b.Kind == Trigger && !b.paused && !b.Ignores[Evict] {
+			n += q.Memory()
+		}
+	}
+	return n
+}
+
 // excess returns the queue that must drop its oldest letter, or nil. Memory is taken from the largest queue, so that a
 // flood of failures does not push out the few letters of another registration.
 func (d *Dispatcher) excess() *engine.Queue {
@@ -30,8 +37,6 @@ func (d *Dispatcher) excess() *engine.Queue {
 	for _, q := range d.ks.Queues() {
 		switch {
 		case q.Class != letterClass || q.Len() == 0 || q.Next() == engine.Never: // Never: their slots are moving
-		case q.Len() > maxLetters:
-			return q
 		case largest == nil || q.Memory() > largest.Memory():
 			largest = q
 		}
@@ -42,7 +47,7 @@ func (d *Dispatcher) excess() *engine.Queue {
 	return largest
 }
 
-// TrimLetters drops the dead letters beyond the limits, in a unit of its own. Only a leader that may write calls it.
+// TrimLetters drops the dead letters beyond the limit, in a unit of its own. Only a leader that may write calls it.
 func (d *Dispatcher) TrimLetters() {
 	if d.trimFailed && d.ks.HasSuspended() { // the preempted unit has the letters, and each attempt may undo thousands
 		return
