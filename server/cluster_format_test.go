@@ -55,7 +55,7 @@ func TestModulesOfRedis8NeedAnUpgradedCluster(t *testing.T) {
 	for _, line := range []string{"TS.CREATE {t}a", "TS.CREATE {t}b", "TS.CREATE {t}c", "FT.CREATE i SCHEMA w TEXT"} {
 		w.until("OK", line)
 	}
-	lines := []string{"FT.SUGADD s word 1", "FT.SYNUPDATE i g a b", "FT.CREATE j SKIPINITIALSCAN SCHEMA w TEXT",
+	lines := []string{"FT.SUGADD s word 1", "FT.SYNUPDATE i g a b",
 		"FT.ALTER i SCHEMA ADD v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
 		"FT.CONFIG SET MAXSEARCHRESULTS 9", "TS.CREATERULE {t}a {t}b AGGREGATION countNaN 9",
 		`EVAL "return redis.call('TS.CREATERULE', KEYS[1], KEYS[2], 'AGGREGATION', 'countall', 9)" 2 {t}a {t}c`}

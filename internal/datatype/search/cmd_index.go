@@ -23,6 +23,11 @@ const (
 	errIndexExists  command.Error = "Index already exists"
 	errAliasExists  command.Error = "Alias already exists"
 	errUnknownAlias command.Error = "Alias does not exist"
+
+	errSkipsScan command.Error = "ERR SKIPINITIALSCAN is not supported, because an index always covers the existing keys: " +
+		"omit it, and use a new prefix or FILTER to leave keys out"
+	errSkippedKeys command.Error = "ERR DD is refused, because the index was created with SKIPINITIALSCAN but also covers " +
+		"the older keys: drop it without DD, and delete the keys yourself"
 )
 
 // redefine is the permission on an index's prefixes that changing the index or its aliases needs.
@@ -67,6 +72,8 @@ func (c *call) store(kind, name, value string) {
 		case c.x.KS.Replaying: // a primary has accepted them
 		case old != nil:
 			row.index.checkPaths(len(old.fields))
+		case row.index.skipsScan:
+			check(errSkipsScan)
 		default:
 			row.index.checkPaths(0)
 		}
@@ -102,9 +109,17 @@ func (c *call) create() {
 	c.store(graphRow, name, reply.Line(c.args))
 }
 
+// refuseSkipping refuses SKIPINITIALSCAN, unless a primary has accepted it. Every node derives an index from the keys, again at each
+// start, and a key does not tell when it was written.
+func (c *call) refuseSkipping() {
+	if c.accept("SKIPINITIALSCAN") && !c.x.KS.Replaying {
+		check(errSkipsScan)
+	}
+}
+
 func (c *call) alter() {
 	c.open()
-	c.accept("SKIPINITIALSCAN") // see parseOptions
+	c.refuseSkipping()
 	c.oneOf("option", "SCHEMA")
 	c.oneOf("option", "ADD")
 	if c.repeats(c.ix, reply.Line(c.args)) {
@@ -154,6 +169,9 @@ func (c *call) deleteDocuments() {
 	}
 	c.open()
 	c.authorize(c.ix, command.Delete)
+	if c.ix.skipsScan {
+		check(errSkippedKeys)
+	}
 	var keys []string
 	if err := try(c.acquire); err == errIndexStopped {
 		keys = c.scanDocuments()

@@ -21,7 +21,7 @@ func (c *call) synonymUpdate() {
 	c.authorize(c.ix, redefine)
 	group := c.next("the group")
 	limitName(group)
-	c.accept("SKIPINITIALSCAN") // there is no scan
+	c.refuseSkipping()
 	var added []string
 	for more := true; more; more = c.more() {
 		word := fold(c.next("the synonyms"))

@@ -48,10 +48,10 @@ func (cat *Catalog) Module() command.Module {
 	}
 	add("ft.create", -5, command.Grows, define((*call).create, ""), build, "index [ON <HASH | JSON>] "+
 		"[PREFIX count prefix [prefix ...]] [FILTER expression] [LANGUAGE language] [SCORE score] "+
-		"[STOPWORDS count [word [word ...]]] [SKIPINITIALSCAN] SCHEMA "+fields,
+		"[STOPWORDS count [word [word ...]]] SCHEMA "+fields,
 		"Creates an index on hashes or JSON documents.")
 	replicated("ft._createifnx", (*call).create, errIndexExists)
-	add("ft.alter", -6, command.Grows, define((*call).alter, ""), build, "index [SKIPINITIALSCAN] SCHEMA ADD "+fields,
+	add("ft.alter", -6, command.Grows, define((*call).alter, ""), build, "index SCHEMA ADD "+fields,
 		"Adds fields to an index, and rebuilds it.")
 	replicated("ft._alterifnx", (*call).alter, "Duplicate field")
 	add("ft.aliasadd", 3, command.Grows, define((*call).aliasAdd, ""), "O(1)", "alias index", "Gives an index another name.")
@@ -63,7 +63,7 @@ func (cat *Catalog) Module() command.Module {
 	const words, perWord = "dictionary word [word ...]", "O(1) for each word"
 	add("ft.dictadd", -3, command.Grows, (*call).dictionaryAdd, perWord, words, "Adds words to a spelling dictionary.")
 	add("ft.dictdel", -3, command.Write, (*call).dictionaryDelete, perWord, words, "Removes words from a spelling dictionary.")
-	add("ft.synupdate", -4, command.Grows, define((*call).synonymUpdate, ""), perWord, "index group [SKIPINITIALSCAN] word [word ...]",
+	add("ft.synupdate", -4, command.Grows, define((*call).synonymUpdate, ""), perWord, "index group word [word ...]",
 		"Adds words to a group of synonyms.")
 	placement = command.WithIndexThenCatalog
 	add("ft.dropindex", -2, command.Write, capitalized(define((*call).dropIndex, "")), "O(1), or O(N) to delete N documents",

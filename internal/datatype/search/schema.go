@@ -35,7 +35,7 @@ type schema struct {
 	stopwords    map[string]bool
 	ownStopwords bool
 	noHighlight  bool
-	skipsScan    bool         // the user wanted to leave out the keys that existed, but it covers them: see refuseSkipping
+	skipsScan    bool         // the user wanted to leave out the keys that existed, but it covers them
 	needsV8      bool         // release 0.3.0 cannot parse it
 	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field

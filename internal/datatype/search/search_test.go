@@ -126,6 +126,22 @@ func TestCommandsOfAPrimary(t *testing.T) {
 		DBSIZE -> 2`)
 }
 
+func TestIndexesThatWereToSkipKeysDeleteNone(t *testing.T) {
+	w := sample(t)
+	w.cat.SetRow([]byte(indexRow+"stored"), []byte("PREFIX 1 h: SKIPINITIALSCAN SCHEMA w TEXT"))
+	w.ks.Replaying = true
+	w.play(`FT._CREATEIFNX replicated PREFIX 1 h: SKIPINITIALSCAN SCHEMA w TEXT
+		FT._ALTERIFNX replicated SKIPINITIALSCAN SCHEMA ADD n NUMERIC
+		FT.SYNUPDATE replicated cold SKIPINITIALSCAN blue azure
+		FT._DROPINDEXIFX replicated DD -> !DD is refused`)
+	w.ks.Replaying = false
+	w.play(`FT.ALTER stored SCHEMA ADD n NUMERIC
+		FT.DROPINDEX stored DD -> !DD is refused
+		FT.SEARCH stored blue NOCONTENT -> [1 h:2]
+		FT.DROPINDEX stored
+		EXISTS h:1 h:2 -> 2`)
+}
+
 func (w *world) conflicts(line string) (conflict bool) {
 	defer func() {
 		if p := recover(); p != nil {
