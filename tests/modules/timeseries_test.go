@@ -257,6 +257,28 @@ func TestSeriesPermissions(t *testing.T) {
 		TS.GET mine => [2 1]`)
 }
 
+func TestSeriesRefuseMisreadOptions(t *testing.T) {
+	c := serve(t)
+	for line, want := range map[string]string{
+		"TS.CREATE a RETENTON 30":                     "unknown option 'RETENTON'",
+		"TS.CREATE a ON_DUPLICATE SUM":                "unknown option 'ON_DUPLICATE'",
+		"TS.ADD a 1 1 TIMESTAMP 5":                    "unknown option 'TIMESTAMP'",
+		"TS.CREATE a LABELS retention 30":             "would also be the option RETENTION",
+		"TS.INCRBY a 1 LABELS timestamp 5":            "would also be the option TIMESTAMP",
+		"TS.CREATE a LABELS room":                     "has no value",
+		"TS.CREATE b RETENTION 0 LABELS retention 30": "OK",
+		"TS.CREATE c LABELS kind compressed":          "OK",
+		"TS.CREATE d LABELS room a IGNORE 1 2":        "OK",
+	} {
+		if got := c.shape(line); !strings.Contains(got, want) {
+			t.Errorf("%s = %s, want %s", line, got, want)
+		}
+	}
+	if got := c.shape("EXISTS a"); got != ":0" {
+		t.Errorf("EXISTS a = %s after refused commands", got)
+	}
+}
+
 func TestSeriesSettings(t *testing.T) {
 	serve(t).play(`MODULE LIST => ...name timeseries ver 80800 ...
 		CONFIG SET ts-chunk-size-bytes 50 => ERR ...multiple of 8...

@@ -205,6 +205,18 @@ func fetchRDB(t *testing.T, peer redistest.Peer, n *node) string {
 	return string(data)
 }
 
+func TestOptionsThatOnlyAPrimaryMaySend(t *testing.T) {
+	t.Parallel()
+	own := startEvald(t)
+	own.Want("ERR TSDB: unknown option...", "TS.CREATE a junk")
+	file := fetchRDB(t, redistest.Redis70, own)
+	var answer atomic.Value
+	answer.Store(fmt.Sprintf("+FULLRESYNC %040d 100\r\n$%d\r\n%s%s", 1, len(file), file,
+		redisrepl.Command("TS.CREATE", "a", "junk", "LABELS", "retention", "30", "odd")))
+	own.replicaOf(fakePrimary(t, &answer))
+	own.Await("...retentionTime 30 ...", "TS.INFO a")
+}
+
 func TestBadInputStopsTheLink(t *testing.T) {
 	t.Parallel()
 	own := startEvald(t, "--set", "rename-command=FLUSHALL")

@@ -1,6 +1,6 @@
 #!lua name=timeseries_write
 -- The commands that write. As in RedisTimeSeries, whose replication stream they must accept, an option is found by its
--- name anywhere, other words are ignored, and LABELS takes all that follows. Clients do send options after the labels.
+-- name anywhere, and LABELS takes all that follows. Clients do send options after the labels, in upper case.
 --
 -- A Redis replica loses a rule when one of its keys is renamed. So a call that updates a link names no command for replicas,
 -- and they get both series whole.
@@ -49,16 +49,41 @@ local function parse_policy(words, at)
     'ERR TSDB: Unknown DUPLICATE_POLICY')
 end
 
--- Returns where each word first occurs, by its upper case.
-local function positions(words)
-  local at = {}
-  for i = #words, 1, -1 do at[words[i]:upper()] = i end
+-- Returns how many values an option takes, or nil for another word. `own` is a command's option beyond those of TS.CREATE.
+local function count_values(name, own)
+  if name == own or name == 'RETENTION' or name == 'CHUNK_SIZE' or name == 'ENCODING' or name == 'DUPLICATE_POLICY' then return 1 end
+  if name == 'LABELS' or name == 'COMPRESSED' or name == 'UNCOMPRESSED' then return 0 end
+  return name == 'IGNORE' and 2 or nil
+end
+
+-- Refuses words that RedisTimeSeries would skip or misread. If a primary has accepted them, they must have its result.
+local function refuse(message) check(module.from_primary(), 'ERR TSDB: ' .. message) end
+
+-- Returns where each option first occurs, by its upper case, and the words as the field `words`.
+local function positions(words, own)
+  local at, last_value, after_labels = {words = words}, 0, false
+  for i = 1, #words do
+    local name = words[i]:upper()
+    local values = count_values(name, own)
+    if not at.LABELS then
+      if i > last_value then
+        if not values then refuse("unknown option '" .. words[i]:sub(1, 64) .. "'") end
+        last_value = i + (values or 0)
+      end
+    elseif values and words[i] == name then
+      after_labels = true
+    elseif values and values > 0 and not at[name] then
+      refuse("'" .. words[i] .. "' in LABELS would also be the option " .. name .. ': rename the label, or put the option first')
+    end
+    if values and not at[name] then at[name] = i end
+  end
+  if at.LABELS and not after_labels and (#words - at.LABELS) % 2 == 1 then refuse('the last label has no value') end
   return at
 end
 
 -- Applies the options of TS.CREATE that are given. Only a new series takes an encoding.
-local function configure(s, words, new)
-  local at = positions(words)
+local function configure(s, at, new)
+  local words = at.words
   if at.LABELS then
     local labels = {}
     for i = at.LABELS + 1, #words - 1, 2 do
@@ -90,11 +115,11 @@ local function configure(s, words, new)
   end
 end
 
-local function create(key, words)
+local function create(key, at)
   local s = Series.create(key)
   s.retention, s.chunk_size, s.compressed = parse(default_retention()), default_chunk_size(), default_encoding() == 'compressed' and 1 or 0
   set_ignore(s, parse(default_ignore_time()), default_ignore_value())
-  if words then configure(s, words, true) end
+  if at then configure(s, at, true) end
   return s
 end
 
@@ -104,8 +129,8 @@ local function parse_span(text)
 end
 
 -- Creates a series for its first sample, with a destination for each rule of ts-compaction-policy whose name is free.
-local function create_for_sample(key, words)
-  local s = create(key, words)
+local function create_for_sample(key, at)
+  local s = create(key, at)
   for name, duration, retention, align in default_rules():gmatch('([^:;]+):(%w+):(%w+):?(%w*)') do
     local rule = {kind = place_of(name, AGGREGATORS), duration = parse_span(duration), align = align ~= '' and parse_span(align) or ZERO}
     local target = key .. '_' .. name:upper() .. '_' .. rule.duration .. (rule.align > 0 and '_' .. rule.align or '')
@@ -135,7 +160,7 @@ module.command{
   callback = function(key, words)
     local s, other = Series.find(key)
     check(not s and not other, 'ERR TSDB: key already exists')
-    create(key, words)
+    create(key, words and positions(words))
     notify('ts.create', key)
     return module.OK
   end,
@@ -148,7 +173,7 @@ module.command{
   callback = function(key, words)
     local s = open(key)
     local oldest = horizon(s)
-    configure(s, words or {})
+    configure(s, positions(words or {}))
     keep_expired(s, oldest)
     notify('ts.alter', key)
     return module.OK
@@ -165,8 +190,9 @@ module.command{
     if not time or time < 0 then check(false, time and NEGATIVE_TIME or BAD_TIME) end
     local s, other = Series.find(key)
     if other then check(false, NOT_A_SERIES) end
-    local policy = s and words and parse_policy(words, positions(words).ON_DUPLICATE)
-    local reply, refusal, relinked = add_sample(key, s or create_for_sample(key, words), time, value, policy)
+    local at = words and positions(words, 'ON_DUPLICATE')
+    local policy = s and at and parse_policy(words, at.ON_DUPLICATE)
+    local reply, refusal, relinked = add_sample(key, s or create_for_sample(key, at), time, value, policy)
     if not reply then check(false, refusal) end
     if not relinked then
       if words then replicate('TS.ADD', key, time, value, unpack(words)) else replicate('TS.ADD', key, time, value) end
@@ -204,8 +230,9 @@ module.command{
 }
 
 local function increase(event, key, amount, words)
-  local s = Series.open(key) or create_for_sample(key, words)
-  local at = words and positions(words).TIMESTAMP
+  local options = words and positions(words, 'TIMESTAMP')
+  local s = Series.open(key) or create_for_sample(key, options)
+  local at = options and options.TIMESTAMP
   local time = (not at or words[at + 1] == '*') and now() or check(parse_time(words[at + 1]), BAD_TIME)
   local last, value = newest(s)
   check(not last or time >= last, 'TSDB: timestamp must be equal to or higher than the maximum existing timestamp')

@@ -81,6 +81,7 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "block", Fn: hs.block},
 		{Name: "notify", Fn: hs.notify},
 		{Name: "now", Fn: hs.now},
+		{Name: "from_primary", Fn: hs.fromPrimary},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.run.Frames.Command(c).Proto)) }},
 	}...))
 	for _, f := range append(hs.arrayFunctions(), more...) {

@@ -214,6 +214,16 @@ func (hs *API) now(c *lua.Call) int {
 
 func (hs *API) time() lua.Value { return lua.Int(int(hs.ks.ShowMillis())) }
 
+// fromPrimary is module.from_primary().
+func (hs *API) fromPrimary(c *lua.Call) int {
+	hs.keyFrame(c)
+	replaying := func() lua.Value { return lua.Bool(hs.ks.Replaying) }
+	if hs.host.Taping() {
+		return c.Return1(hs.host.Tape(c, "module.from_primary", replaying))
+	}
+	return c.Return1(replaying())
+}
+
 // notify is module.notify(event, key).
 func (hs *API) notify(c *lua.Call) int {
 	f := hs.keyFrame(c)

@@ -19,6 +19,7 @@
 ---@field regex fun(pattern: string): (fun(text: string): boolean)?, string? compiles a regular expression, or returns nil and the reason
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field now fun(): integer the server's Unix time in milliseconds
+---@field from_primary fun(): boolean whether the call comes from a primary or an append-only file
 ---@field protocol fun(): integer the caller's RESP version
 ---@field OK table the reply OK
 ---@field null lightuserdata a null reply that can stand in a list
