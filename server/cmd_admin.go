@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/cluster"
@@ -23,7 +24,7 @@ func (s *Server) administration() []command.Spec {
 			Syntax: "directory [PARTIAL | STALE]",
 			Summary: "Writes a checkpoint with every acknowledged write to a new data directory. " +
 				"PARTIAL leaves out the shards that are down. STALE copies what a Raft node has, even without a majority. " +
-				"Unlike BACKUP in Redis 8.10, it has no subcommands: BACKUP STATUS writes to the directory STATUS.",
+				"Unlike BACKUP in Redis 8.10, it has no subcommands.",
 			Complexity: "O(N) where N is the number of files of the store"},
 		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
 			Flags:      admin | command.NoAsyncLoading | command.NodeLocal,
@@ -131,6 +132,8 @@ func (s *Server) backup(x *command.Ctx) error {
 	switch {
 	case len(x.Args) > 2 && !partial && !stale:
 		return command.Error("ERR wrong number of arguments for 'backup' command")
+	case slices.Contains([]string{"start", "seal", "status", "list", "abort", "cleanup", "help"}, strings.ToLower(dir)):
+		return command.Error("ERR BACKUP has no subcommands: for a directory of that name, write ./" + dir)
 	case s.store == nil:
 		return command.Error("ERR persistence is disabled: appendonly is no")
 	case dir == "" || strings.Contains(dir, "\x00"):
