@@ -197,6 +197,12 @@ func (e *editor) trim() (undo func()) {
 		spec.MaxLen = uint64(len(e.model) - e.r.IntN(min(len(e.model), 20)+1))
 		keep = int(spec.MaxLen)
 	}
+	if e.r.IntN(3) == 0 {
+		from := e.randomID()
+		spec.Keep(from)
+		i, _ := e.index(from)
+		keep = max(keep, len(e.model)-i)
+	}
 	var gone []modelEntry
 	n := e.s.Trim(spec, func(it *Iterator) {
 		p, err := DecodePairs(nil, it.AppendPairs(nil))

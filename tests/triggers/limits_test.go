@@ -63,6 +63,22 @@ func (l *lab) stat(name string) int {
 	return n
 }
 
+func TestConsumerGetsAllOfATrimmingPipeline(t *testing.T) {
+	const entries = 10_000
+	l := newLab(t, false)
+	l.play("load a\n  redis.register_consumer{name = 'c', prefix = 's', callback = function(e) redis.call('INCR', 'total') end}")
+	c := l.conn("")
+	for range entries {
+		c.Send("XADD", "s", "MAXLEN", "100", "*", "cents", "1")
+	}
+	must(t, c.Flush())
+	for range entries {
+		_, err := c.Receive()
+		must(t, err)
+	}
+	l.play(fmt.Sprintf("advance 0s\nGET total => %d\nXADD s MAXLEN 100 * cents 1\nXLEN s => 100", entries))
+}
+
 const failingEviction = `load a
   redis.register_trigger{name = 'out', prefix = 'k', on = {'evict', 'expire'}, callback = function(e) e:odl() end}
 `

@@ -62,7 +62,7 @@ func (l *Ledger) Step(do Do) error {
 	l.steps++
 	id, item, state := strconv.Itoa(l.steps), l.pick(items()...), l.pick("x", "y", "z", "bad")
 	slot, fate := "l:slot:"+strconv.Itoa(l.rng.IntN(100)), l.pick("", "", "", "undone", "doomed")
-	if l.steps > 100_000 { // stay below the limit of dead letters
+	if l.steps > 100_000 { // the audit reads all dead letters at once
 		fate = ""
 	}
 	arm := []string{"FCALL", "ledger_arm", "1", slot, id, l.pick("0", "3", "50", "500", "100000000"), fate}

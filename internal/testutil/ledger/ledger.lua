@@ -45,7 +45,7 @@ redis.register_function('ledger_arm', function(keys, args)
 end)
 
 redis.register_function('ledger_emit', function()
-  return redis.call('XADD', 'l:stream', '*', 'n', redis.call('INCR', 'l:emitted'))
+  return redis.call('XADD', 'l:stream', 'MAXLEN', 0, '*', 'n', redis.call('INCR', 'l:emitted'))
 end)
 
 -- Returns the faults. An item that expires during the call has its callback only afterwards, so it is compared next time.
