@@ -83,6 +83,7 @@ func TestSessions(t *testing.T) {
 				addr = redistest.Start(t)
 			} else {
 				addr = start(t)
+				proctest.Dial(t, addr).Want("OK", "CONFIG SET script-rollback no") // the sessions are recorded from Redis
 			}
 			p := &play{t: t, addr: addr, other: proctest.DialClient(t, addr)}
 			for _, line := range strings.Split(strings.TrimSuffix(string(want), "\n"), "\n") {
