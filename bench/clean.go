@@ -23,8 +23,10 @@ type installed struct {
 func libraries(ctx context.Context, o Options, loads []workload, addr string) (before installed, err error) {
 	sources := map[string]string{}
 	for _, load := range loads {
-		if f, _, ok := scripts.LookupFunction(load.function); ok && !load.evalsha {
-			sources[f.Library] = ""
+		if _, lib, ok := scripts.LookupFunction(load.function); ok && !load.evalsha {
+			for _, name := range lib.Names() {
+				sources[name] = ""
+			}
 		}
 	}
 	for _, lib := range o.Libraries {

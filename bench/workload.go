@@ -171,7 +171,7 @@ func (w workload) load(s setup) ([]arg, error) {
 		}
 		source = f.Script
 		if !w.evalsha {
-			if _, err := s.c.Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
+			if err := lib.Load(respclient.Libraries{Client: s.c}, true); err != nil {
 				return nil, fmt.Errorf("FUNCTION LOAD: %w", err)
 			}
 			if !s.o.EvalSHA {

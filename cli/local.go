@@ -255,7 +255,7 @@ func (s *sharedServer) prepare(ctx context.Context) (findings []project.Finding,
 		return nil, fmt.Errorf("%s has %s, and each test starts without data: use an empty server, or another database of it "+
 			"(redis://%s/9)", s.addr, number(n, "key"), s.addr)
 	}
-	libraries := slices.Concat(s.project.Libraries, bundledFor(s.project.Tests))
+	libraries := slices.Concat(s.project.Libraries, bundledFor(s.project.Tests, s.project.Libraries))
 	for _, lib := range libraries {
 		there, err := c.Do("FUNCTION", "LIST", "LIBRARYNAME", lib.Name, "WITHCODE")
 		if err != nil {
@@ -293,12 +293,16 @@ func (s *sharedServer) Clear(ctx context.Context) error {
 }
 
 // bundledFor returns the libraries of evald whose functions tests name: a Redis does not have them.
-func bundledFor(tests []project.File) (list []project.File) {
+func bundledFor(tests, own []project.File) (list []project.File) {
 	for _, lib := range scripts.Libraries() {
 		if slices.ContainsFunc(lib.Functions, func(f scripts.Function) bool {
 			return slices.ContainsFunc(tests, func(t project.File) bool { return strings.Contains(t.Source, "'"+f.Name+"'") })
 		}) {
-			list = append(list, project.File{Path: lib.Name, Name: lib.Name, Source: lib.Source})
+			name := lib.Name
+			if slices.ContainsFunc(own, func(f project.File) bool { return f.Name == name }) {
+				name = lib.Names()[1]
+			}
+			list = append(list, project.File{Path: name, Name: name, Source: lib.SourceAs(name)})
 		}
 	}
 	return list

@@ -59,8 +59,9 @@ func (a *App) scriptsCommand() *cli.Command {
 			{
 				Name:  "load",
 				Usage: "load the scripts of all functions, or those named, with SCRIPT LOAD and print their SHA1",
-				Description: "With --functions the libraries, or those named, are loaded with FUNCTION LOAD REPLACE instead;\n" +
-					"their functions are called with FCALL. A newer library on the server stays, unless --force is given.",
+				Description: "With --functions the libraries, or those named, are loaded with FUNCTION LOAD instead;\n" +
+					"their functions are called with FCALL. A newer library on the server stays, unless --force is given.\n" +
+					"Your own library of the same name always stays, and the bundled one is loaded as evald_NAME.",
 				ArgsUsage: "[NAME...]",
 				Flags: append([]cli.Flag{
 					&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the server: " + addressForms, Value: defaultAddr},
@@ -186,7 +187,7 @@ func loadLibraries(c *cli.Context, e endpoint, w io.Writer) error {
 	defer conn.Close()
 	for _, lib := range list {
 		if !c.Bool("force") {
-			have, err := loadedVersion(conn, lib.Name)
+			have, err := loadedVersion(conn, lib)
 			if err != nil {
 				return fmt.Errorf("read the version of library %s (--force skips this): %w", lib.Name, err)
 			}
@@ -195,7 +196,7 @@ func loadLibraries(c *cli.Context, e endpoint, w io.Writer) error {
 				continue
 			}
 		}
-		if _, err := conn.Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
+		if err := lib.Load(respclient.Libraries{Client: conn}, c.Bool("force")); err != nil {
 			return fmt.Errorf("load library %s: %w", lib.Name, err)
 		}
 		fmt.Fprintf(w, "%s: %d functions\n", lib.Name, len(lib.Functions))
@@ -204,19 +205,15 @@ func loadLibraries(c *cli.Context, e endpoint, w io.Writer) error {
 }
 
 // loadedVersion returns the version of a bundled library on the server, or "" if it has none.
-func loadedVersion(conn *respclient.Client, library string) (string, error) {
-	v, err := conn.Do("FCALL_RO", library+"_version", "0")
+func loadedVersion(conn *respclient.Client, lib scripts.Library) (string, error) {
+	v, err := conn.Do("FCALL_RO", lib.Name+"_version", "0")
 	switch {
 	case err == nil:
 		return v.String(), nil
-	case strings.Contains(err.Error(), "Function not found"):
+	case strings.Contains(err.Error(), "Function not found"), strings.Contains(err.Error(), "write flag"): // a user's function of that name
 		return "", nil
 	case !strings.Contains(err.Error(), "NOPERM"):
 		return "", err
 	}
-	v, err = conn.Do("FUNCTION", "LIST", "LIBRARYNAME", library, "WITHCODE") // for a user who may only load
-	if err != nil || len(v.Array()) == 0 {
-		return "", err
-	}
-	return scripts.SourceVersion(respclient.Fields(v.Array()[0])["library_code"].String()), nil
+	return lib.LoadedVersion(respclient.Libraries{Client: conn})
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,7 +12,7 @@ import (
 type CacheOptions struct {
 	Prefix   string        // of the keys: "cache"
 	TTL      time.Duration // a value is fresh for so long: 1 min
-	Stale    time.Duration // then it may be served for so long while it is loaded anew: as long as TTL
+	Stale    time.Duration // then it may be served for so long while it is reloaded: not at all
 	Negative time.Duration // "not found" is kept for so long: a tenth of TTL
 	Lease    time.Duration // others take over a load so long after its process died: 10 s
 	Jitter   float64       // share of TTL that is random, so that entries do not expire together: 0.1; negative: none
@@ -21,14 +20,14 @@ type CacheOptions struct {
 	// Stats can count only with a Group. Sample says that one Get in so many is counted, 0 that none is.
 	Group  string
 	Sample int
-	// Name keeps this cache's entries apart from those of others.
+	// Name keeps this cache's entries apart from those of others. It is required, unless Prefix does that.
 	Name string
 	// Timeout is how long one request waits for the server: 500 ms. Then reads call the loader, and writes fail.
 	Timeout time.Duration
 }
 
 // Cache keeps the values that a loader returns. If several callers ask for a missing entry at once, in any
-// process, one of them loads it. The others wait for it, or get the stale value. A value that was loaded
+// process, one of them loads it. The others wait for it, or get the stale value if Stale allows. A value that was loaded
 // before an invalidation is never stored after it.
 //
 // A load renews its lease for up to six times Lease, and at least a minute. Hits and misses both return a decoded copy.
@@ -42,22 +41,20 @@ type Cache[T any] struct {
 	flights *flights
 }
 
-// NewCache returns a cache of values kept as JSON.
+// NewCache returns a cache of values kept as JSON. It panics if the cache has no name.
 func NewCache[T any](c *Client, o CacheOptions) *Cache[T] {
 	return NewCacheOf(c, o,
 		func(v T) (string, error) { b, err := json.Marshal(v); return string(b), err },
 		func(s string) (v T, err error) { err = json.Unmarshal([]byte(s), &v); return v, err })
 }
 
-// NewCacheOf returns a cache with an encoding of its own.
+// NewCacheOf returns a cache with an encoding of its own. It panics if the cache has no name.
 func NewCacheOf[T any](c *Client, o CacheOptions, encode func(T) (string, error), decode func(string) (T, error)) *Cache[T] {
-	if o.Prefix == "" && o.Name == "" && o.Group == "" {
-		c.unnamed("cache", "CacheOptions.Name")
-	}
-	o.Prefix = namespace(cmp.Or(o.Prefix, "cache"), o.Name)
+	o.Prefix = namespace("cache", o.Prefix, o.Name)
 	if o.Lease <= 0 {
 		o.Lease = 10 * time.Second
 	}
+	o.Stale = max(0, o.Stale)
 	if o.Jitter == 0 {
 		o.Jitter = 0.1
 	}
@@ -70,15 +67,12 @@ func NewCacheOf[T any](c *Client, o CacheOptions, encode func(T) (string, error)
 }
 
 // WithTTL returns the same cache with another TTL for the values that it stores: cache.WithTTL(time.Hour).Get(...).
-// Stale and Negative follow it unless the options set them. A ttl of 0 or less is that of the options.
+// Negative follows it unless the options set it. A ttl of 0 or less is that of the options.
 func (c *Cache[T]) WithTTL(ttl time.Duration) *Cache[T] {
 	view := *c
 	view.o = c.given
 	if ttl > 0 {
 		view.o.TTL = ttl
-	}
-	if view.o.Stale <= 0 {
-		view.o.Stale = view.o.TTL
 	}
 	if view.o.Negative <= 0 {
 		view.o.Negative = max(view.o.TTL/10, time.Millisecond)
@@ -155,9 +149,9 @@ func (c *Cache[T]) get(ctx context.Context, f *flight, load func(ctx context.Con
 	var zero T
 	var woken <-chan struct{}
 	key, owner := f.key, randomToken()
-	keys, args := []string{c.key(key)}, []any{owner, ms(c.o.Lease)}
+	keys, args := []string{c.key(key)}, []any{owner, ms(c.o.Lease), max(1, c.o.Sample), ms(c.o.Stale)}
 	if c.o.Group != "" && c.o.Sample > 0 {
-		keys, args = append(keys, c.stats()), append(args, c.o.Sample)
+		keys = append(keys, c.stats())
 	}
 	for {
 		sent := c.flights.tick()
@@ -298,7 +292,7 @@ func (c *Cache[T]) Set(ctx context.Context, key string, v T) error {
 }
 
 // Invalidate says that the source has changed. A load in progress is not stored, and the next Get loads
-// again. With soft the old value may be served meanwhile.
+// again. With soft the old value may be served meanwhile, until its TTL and Stale have passed.
 func (c *Cache[T]) Invalidate(ctx context.Context, key string, soft bool) error {
 	mode := "hard"
 	if soft {

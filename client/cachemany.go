@@ -63,7 +63,7 @@ func (c *Cache[T]) lookMany(ctx context.Context, group string, keys []string, ow
 	if len(keys) == 0 {
 		return nil, nil, nil
 	}
-	r, err := c.ask(ctx, 5*len(keys), "cache_mget_or_lease", c.entries(group, keys), owner, ms(c.o.Lease))
+	r, err := c.ask(ctx, 5*len(keys), "cache_mget_or_lease", c.entries(group, keys), owner, ms(c.o.Lease), ms(c.o.Stale))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"errors"
+	mathrand "math/rand/v2"
 	"strconv"
 )
 
@@ -19,7 +20,7 @@ func (c *Cache[T]) SetIfNewer(ctx context.Context, key string, version int64, v 
 	return err == nil && r.int() == 1, err
 }
 
-// Read returns a value, fresh or stale, and its version. It does not load: if there is none, it returns
+// Read returns a value that is fresh or within Stale, and its version. It does not load: if there is none, it returns
 // ErrNotFound.
 func (c *Cache[T]) Read(ctx context.Context, key string) (v T, version int64, err error) {
 	v, _, version, err = c.look(ctx, key, 0)
@@ -51,7 +52,8 @@ func (c *Cache[T]) Early(ctx context.Context, key string, beta float64) (v T, re
 }
 
 func (c *Cache[T]) look(ctx context.Context, key string, beta float64) (v T, refresh bool, version int64, err error) {
-	r, err := c.require(ctx, 4, "cache_get_xfetch", []string{c.key(key)}, strconv.FormatFloat(beta, 'g', -1, 64))
+	r, err := c.require(ctx, 4, "cache_get_xfetch", []string{c.key(key)}, strconv.FormatFloat(beta, 'g', -1, 64),
+		strconv.FormatFloat(1-mathrand.Float64(), 'g', -1, 64), ms(c.o.Stale))
 	if err != nil {
 		return v, false, 0, err
 	}

@@ -34,8 +34,7 @@
 // Every call's keys share one hash tag, so that everything works in a cluster: lock:{name}, rl:{id}, and so
 // on. A name or id must not contain "}".
 //
-// Give each limiter, session store and cache a name: those without one share their keys. [Options].Prefix separates
-// applications.
+// Each limiter, session store and cache has a name, which is part of its keys. [Options].Prefix separates applications.
 //
 // This package is part of evald's supported Go API.
 package client
@@ -86,18 +85,20 @@ type Client struct {
 	rdb  redis.UniversalClient
 	opts Options
 	load sync.Mutex // one goroutine loads, the others wait and find it done
-	seen *sync.Map  // unnamed instances and logged warnings
+	seen *sync.Map  // logged warnings, and the limit of each middleware
 
 	loaded   *sync.Map // when each library was last ensured
 	versions *sync.Map // *versionCheck by library
 	writes   safecall.Sender
 	watchdog *watchdog
 	capacity capacity
+	local    *localCounts
 }
 
 // New returns a client over rdb. The caller closes rdb.
 func New(rdb redis.UniversalClient, opts Options) *Client {
-	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), versions: new(sync.Map), watchdog: new(watchdog)}
+	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), versions: new(sync.Map), watchdog: new(watchdog),
+		local: new(localCounts)}
 	c.writes.Observer = c.watchdog
 	return c
 }
@@ -106,7 +107,7 @@ func New(rdb redis.UniversalClient, opts Options) *Client {
 func (c *Client) Redis() redis.UniversalClient { return c.rdb }
 
 // Ensure loads the libraries on every primary, except where a newer version is loaded. Calls load missing libraries
-// and replace older ones by themselves. Ensure at start finds errors early.
+// and replace older ones by themselves. Ensure at start finds errors early. A user's library of the same name is never replaced.
 func (c *Client) Ensure(ctx context.Context) error {
 	for _, lib := range scripts.Libraries() {
 		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib, time.Now()) }); err != nil {

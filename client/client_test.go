@@ -110,8 +110,7 @@ func TestEnsureLoadsWhatDiffers(t *testing.T) {
 	if err := c.Ensure(ctx); err != nil {
 		t.Fatal(err)
 	}
-	old := "#!lua name=lock\nredis.register_function('lock_acquire', function() return 'old' end)\n"
-	if err := c.rdb.FunctionLoadReplace(ctx, old).Err(); err != nil {
+	if err := c.rdb.FunctionLoadReplace(ctx, lockLibraryAt(scripts.Version)+"-- of another build\n").Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Ensure(ctx); err != nil {
@@ -128,7 +127,7 @@ func TestEnsureLoadsWhatDiffers(t *testing.T) {
 // Regression 28 of the specification: SCRIPT FLUSH and FUNCTION FLUSH under traffic.
 func TestRegression28Flush(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
-		ctx, l, id := t.Context(), NewLimiter(c), name()
+		ctx, l, id := t.Context(), NewNamedLimiter(c, "test"), name()
 		var admitted atomic.Int64
 		var wg sync.WaitGroup
 		stop := make(chan struct{})
@@ -176,7 +175,7 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 		p := tcpproxy.Start(t, *server, tcpproxy.Options{})
 		rdb := redis.NewClient(&redis.Options{Addr: p.Addr, MaxRetries: 5, MinRetryBackoff: -1, MaxRetryBackoff: -1})
 		defer rdb.Close()
-		through := NewLimiter(New(rdb, c.opts))
+		through := NewNamedLimiter(New(rdb, c.opts), "test")
 		if _, err := through.Allow(ctx, id, limit); err != nil { // loads it, and learns whether the server takes ids
 			t.Fatal(err)
 		}
@@ -186,10 +185,10 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 		}
 		// The server may still be running what it was sent.
 		testwait.For(t, "the call that was sent is counted", func() bool {
-			res, err := NewLimiter(c).Peek(ctx, id, limit)
+			res, err := NewNamedLimiter(c, "test").Peek(ctx, id, limit)
 			return err == nil && res.Remaining <= 98
 		})
-		if res, _ := NewLimiter(c).Peek(ctx, id, limit); res.Remaining != 98 {
+		if res, _ := NewNamedLimiter(c, "test").Peek(ctx, id, limit); res.Remaining != 98 {
 			t.Fatalf("%d units were charged by a call that was made once", 99-res.Remaining)
 		}
 	})
@@ -197,7 +196,7 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 
 func TestBadArgumentsReachTheCaller(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
-		_, err := NewLimiter(c).Allow(t.Context(), name(), SlidingLog{Limit: 20000, Window: time.Second})
+		_, err := NewNamedLimiter(c, "test").Allow(t.Context(), name(), SlidingLog{Limit: 20000, Window: time.Second})
 		if err == nil || !strings.Contains(err.Error(), "BADARG limit must be") {
 			t.Fatal(err)
 		}
@@ -220,7 +219,7 @@ func TestCluster(t *testing.T) {
 			t.Helper()
 			for i := range 30 {
 				id := fmt.Sprint(name(), i)
-				if res, err := NewLimiter(c).Allow(ctx, id, GCRA{Burst: 5, Count: 10, Period: time.Second}); err != nil || !res.Allowed {
+				if res, err := NewNamedLimiter(c, "test").Allow(ctx, id, GCRA{Burst: 5, Count: 10, Period: time.Second}); err != nil || !res.Allowed {
 					t.Fatal(res, err)
 				}
 				l, err := NewMutex(c, id, LockOptions{}).Lock(ctx)

@@ -303,7 +303,7 @@ func TestHotItemsAndBloom(t *testing.T) {
 // What the other tests do not call: concurrency, touching a session, merging boards, versions and counts of a cache.
 func TestFurtherCalls(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
-		ctx, id, l := t.Context(), name(), NewLimiter(c)
+		ctx, id, l := t.Context(), name(), NewNamedLimiter(c, Unnamed)
 		for i, call := range []string{"one", "two", "two", "three"} {
 			if res, err := l.Enter(ctx, id, call, 2, time.Minute); res.Allowed != (i < 3) || err != nil {
 				t.Fatal(call, res, err)
@@ -323,7 +323,7 @@ func TestFurtherCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		s := NewSessions(c, SessionOptions{})
+		s := NewSessions(c, SessionOptions{Name: "test"})
 		sess, _, err := s.Create(ctx, id, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -358,7 +358,7 @@ func TestFurtherCalls(t *testing.T) {
 			t.Fatal("boards of two groups")
 		}
 
-		cache := NewCache[string](c, CacheOptions{Group: id, Sample: 1, Timeout: time.Minute})
+		cache := NewCache[string](c, CacheOptions{Name: "test", Group: id, Sample: 1, Timeout: time.Minute})
 		if _, _, err := cache.Read(ctx, "k"); err != ErrNotFound {
 			t.Fatal(err)
 		}
@@ -382,7 +382,7 @@ func TestFurtherCalls(t *testing.T) {
 		if n, err := cache.Stats(ctx); err != nil || n != (CacheStats{Hit: 3, Miss: 1, Negative: 1}) {
 			t.Fatalf("%+v %v", n, err)
 		}
-		if _, err := NewCache[string](c, CacheOptions{}).Stats(ctx); err == nil {
+		if _, err := NewCache[string](c, CacheOptions{Name: "test"}).Stats(ctx); err == nil {
 			t.Fatal("counts of a cache that does not count")
 		}
 	})

@@ -3,6 +3,8 @@ package client
 // This file keeps applications, and the limiters, session stores and caches of one application, in separate keys.
 
 import (
+	"cmp"
+	"errors"
 	"log/slog"
 	"strings"
 )
@@ -22,21 +24,25 @@ func (c *Client) logger() *slog.Logger {
 	return slog.Default()
 }
 
-// namespace returns what the keys of an instance begin with. A name can neither add a hash tag nor reach into
-// another name's keys.
-func namespace(base, name string) string {
-	if name == "" {
+// Unnamed is the name of the limiter, session store and cache whose keys have no name in them, such as sess:{TAG}:ID. Releases
+// before 0.8.0 used those keys for every instance without a name.
+const Unnamed = "(unnamed)"
+
+// namespace returns what the keys of an instance begin with. prefix replaces base, and can stand in for the name. A name can neither
+// add a hash tag nor reach into another name's keys.
+func namespace(base, prefix, name string) string {
+	if name == "" && prefix == "" {
+		panic(errNoName)
+	}
+	base = cmp.Or(prefix, base)
+	if name == "" || name == Unnamed {
 		return base
 	}
 	return base + ":" + strings.NewReplacer("%", "%25", ":", "%3A", "{", "%7B", "}", "%7D").Replace(name)
 }
 
-// unnamed counts an instance without a name, and warns about the second of its kind.
-func (c *Client) unnamed(kind, fix string) {
-	if _, second := c.seen.LoadOrStore("unnamed "+kind, true); second {
-		c.warnOnce("evald: a second " + kind + " without a name shares its keys with the first; give each a name with " + fix)
-	}
-}
+var errNoName = errors.New("evald: a limiter, session store or cache needs a name, which keeps its data apart; " +
+	"the name client.Unnamed reaches data that was stored without one")
 
 func (c *Client) warnOnce(message string) {
 	if _, warned := c.seen.LoadOrStore(message, true); !warned {

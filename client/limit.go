@@ -11,6 +11,8 @@ import (
 type Limit interface {
 	// describe returns the algorithm's name and its parameters, three at most.
 	describe() (algorithm string, params []any)
+	// asWindow returns the units that it admits at once, and the time in which it regains them all.
+	asWindow() (units int64, window time.Duration)
 }
 
 // FixedWindow admits Limit units per window. It is the cheapest, but up to twice the limit can pass around
@@ -91,28 +93,22 @@ func (r *reply) result() (Result, error) {
 }
 
 // Limiter checks limits. The caller chooses the id: a user, an address, a route. A limiter keeps one count per id,
-// whichever Limit a call passes, so use a named limiter for each purpose.
+// whichever Limit a call passes, so give each purpose its own name.
 type Limiter struct {
 	c    *Client
 	name string
 	base string // what its keys begin with
 }
 
-// NewLimiter returns the limiter without a name, whose keys are rl:{id}. Prefer [NewNamedLimiter].
-func NewLimiter(c *Client) *Limiter { return NewNamedLimiter(c, "") }
-
 // NewNamedLimiter returns a limiter that counts apart from those with other names. Its keys are
-// rl:name:algorithm:{id}, so a change of algorithm starts a new count.
+// rl:name:algorithm:{id}, so a change of algorithm starts a new count. It panics if the name is empty.
 func NewNamedLimiter(c *Client, name string) *Limiter {
-	if name == "" {
-		c.unnamed("limiter", "NewNamedLimiter")
-	}
-	return &Limiter{c: c, name: name, base: namespace("rl", name)}
+	return &Limiter{c: c, name: name, base: namespace("rl", "", name)}
 }
 
 // key returns the key of a limit, or one that belongs to it.
 func (l *Limiter) key(limit Limit, id string, parts ...string) string {
-	if l.name == "" {
+	if l.name == Unnamed {
 		return tagged(l.base, id, parts...)
 	}
 	algorithm, _ := limit.describe()

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,7 +78,7 @@ func (c *Client) upgrade(ctx context.Context, lib scripts.Library, v *versionChe
 		if c.watchdog.Progress(); scripts.CompareVersion(have) >= 0 {
 			return nil
 		}
-		err = node.FunctionLoadReplace(ctx, lib.Source).Err()
+		err = lib.Load(libraryNode{ctx, node}, false)
 		if errors.As(err, new(redis.Error)) {
 			c.warnOnce(fmt.Sprintf("evald: the server keeps version %s of the library %s, because loading %s failed: %v",
 				have, lib.Name, scripts.Version, err))
@@ -101,40 +100,41 @@ func (c *Client) upgrade(ctx context.Context, lib scripts.Library, v *versionChe
 func loadedVersion(ctx context.Context, node redis.UniversalClient, lib scripts.Library) (string, error) {
 	have, err := node.Do(ctx, "FCALL_RO", lib.Name+"_version", 0).Result()
 	switch {
-	case redis.HasErrorPrefix(err, "Function not found"):
-		return "", nil
+	case redis.HasErrorPrefix(err, "Function not found"), redis.HasErrorPrefix(err, "Can not execute a script with write flag"):
+		return "", nil // the second is a user's function of that name
 	case redis.HasErrorPrefix(err, "NOPERM"):
-		source, err := loadedSource(ctx, node, lib)
-		return scripts.SourceVersion(source), err
+		return lib.LoadedVersion(libraryNode{ctx, node})
 	}
 	return fmt.Sprint(have), err
 }
 
-func loadedSource(ctx context.Context, node redis.UniversalClient, lib scripts.Library) (string, error) {
-	list, err := node.FunctionList(ctx, redis.FunctionListQuery{LibraryNamePattern: lib.Name, WithCode: true}).Result()
+// loadLibrary loads a library on a node, unless the node has a newer version, which may be the one that evald bundles.
+func loadLibrary(ctx context.Context, node redis.UniversalClient, lib scripts.Library) error {
+	if have, err := loadedVersion(ctx, node, lib); err != nil || scripts.CompareVersion(have) > 0 {
+		return err
+	}
+	return lib.Load(libraryNode{ctx, node}, false)
+}
+
+// libraryNode is a [scripts.Node].
+type libraryNode struct {
+	ctx context.Context
+	rdb redis.UniversalClient
+}
+
+func (n libraryNode) Source(name string) (string, error) {
+	list, err := n.rdb.FunctionList(n.ctx, redis.FunctionListQuery{LibraryNamePattern: name, WithCode: true}).Result()
 	for _, l := range list {
-		if l.Name == lib.Name {
+		if l.Name == name {
 			return l.Code, nil
 		}
 	}
 	return "", err
 }
 
-// loadLibrary loads a library on a node, unless the node has the same source or a newer version.
-func loadLibrary(ctx context.Context, node redis.UniversalClient, lib scripts.Library) error {
-	source, err := loadedSource(ctx, node, lib)
-	if err != nil || source == lib.Source {
-		return err
+func (n libraryNode) Load(source string, replace bool) error {
+	if replace {
+		return n.rdb.FunctionLoadReplace(n.ctx, source).Err()
 	}
-	have, err := loadedVersion(ctx, node, lib)
-	if err == nil && have == "" { // without REPLACE, a library that another client has just loaded stays
-		if err := node.FunctionLoad(ctx, lib.Source).Err(); err == nil || !strings.Contains(err.Error(), "already exists") {
-			return err
-		}
-		have, err = loadedVersion(ctx, node, lib)
-	}
-	if err != nil || scripts.CompareVersion(have) > 0 {
-		return err
-	}
-	return node.FunctionLoadReplace(ctx, lib.Source).Err()
+	return n.rdb.FunctionLoad(n.ctx, source).Err()
 }

@@ -16,7 +16,8 @@ import (
 //	RateLimit-Limit, RateLimit-Remaining, RateLimit-Reset (seconds)   on every answer
 //	Retry-After (seconds)                                             with 429 Too Many Requests
 //
-// Seconds are rounded up: whoever waits that long is admitted.
+// Seconds are rounded up: whoever waits that long is admitted. While the server refuses writes, as at maxmemory, each
+// process adds its own requests to the server's last count.
 type LimitHTTP struct {
 	Limiter *Limiter
 	Limit   Limit
@@ -66,10 +67,10 @@ func (m LimitHTTP) Handler(next http.Handler) http.Handler {
 		}
 		var res Result
 		err := guard.check(r.Context(), id, func(ctx context.Context) (err error) {
-			res, err = m.Limiter.AllowN(ctx, id, m.Limit, cost)
+			res, err = m.Limiter.allowOrCountLocally(ctx, id, m.Limit, cost)
 			return err
 		}, func(ctx context.Context) error {
-			_, err := m.Limiter.AllowN(ctx, id, m.Limit, 0)
+			_, err := m.Limiter.allowOrCountLocally(ctx, id, m.Limit, 0)
 			return err
 		})
 		switch {

@@ -62,7 +62,7 @@ func TestLimitHTTPCountsCancelledRequests(t *testing.T) {
 
 func TestLimitHTTPWarnsAboutSharedKeys(t *testing.T) {
 	o, log := loggingOptions()
-	l := NewLimiter(New(nil, o))
+	l := NewNamedLimiter(New(nil, o), "test")
 	for i, limit := range []int64{100, 100, 5} {
 		LimitHTTP{Limiter: l, Limit: FixedWindow{Limit: limit, Window: time.Minute}}.Handler(nil)
 		if strings.Contains(log.String(), "NewNamedLimiter") != (i == 2) {

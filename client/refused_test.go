@@ -6,8 +6,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/evald/evald/internal/testutil/testwait"
 )
 
 func TestGetManyAtMaxmemory(t *testing.T) {
@@ -55,5 +60,45 @@ func TestReleaseRetriesUntilItsDeadline(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestLimitHTTPAtMaxmemory(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *virtualServer) {
+		o, _ := loggingOptions()
+		c, cost := s.dial(t, o), int64(1)
+		h := LimitHTTP{Limiter: NewNamedLimiter(c.Client, "api"), Limit: GCRA{Burst: 2, Count: 1, Period: time.Second},
+			Cost: func(*http.Request) int64 { return cost }}.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		want := func(statuses ...int) {
+			t.Helper()
+			for i, status := range statuses {
+				w := httptest.NewRecorder()
+				if h.ServeHTTP(w, httptest.NewRequest("GET", "/", nil)); w.Code != status {
+					t.Errorf("request %d got %d, want %d", i, w.Code, status)
+				}
+			}
+		}
+		want(200)
+		c.rdb.ConfigSet(t.Context(), "maxmemory", "1")
+		want(200, 429)
+		time.Sleep(testwait.Virtual(2 * time.Second))
+		want(200, 200, 429)
+		cost = -1
+		want(500)
+	})
+}
+
+func TestLocalCountsAreBoundedAndKeepActiveKeys(t *testing.T) {
+	var counts localCounts
+	allowed := func(key string) bool { return counts.take(key, Result{Limit: 1, Remaining: 1}, time.Hour, 1).Allowed }
+	allowed("active")
+	for i := range 3 * localGeneration {
+		allowed(strconv.Itoa(i))
+		if i%(localGeneration-2) == 0 && allowed("active") {
+			t.Fatalf("an active key was forgotten after %d others", i)
+		}
+	}
+	if n := len(counts.recent) + len(counts.older); n > 2*localGeneration {
+		t.Errorf("%d keys are kept, want at most %d", n, 2*localGeneration)
 	}
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -24,7 +23,7 @@ type SessionOptions struct {
 	Max    int64
 	Policy SessionPolicy
 	Grace  time.Duration // the old id of a rotated session finds it for so long: 10 s
-	// Name keeps this store's sessions apart from those of others: it accepts only its own tokens.
+	// Name keeps this store's sessions apart from those of others: it accepts only its own tokens. It is required, unless Prefix does that.
 	Name string
 }
 
@@ -45,12 +44,9 @@ type Sessions struct {
 	o SessionOptions
 }
 
-// NewSessions returns a session store.
+// NewSessions returns a session store. It panics if the store has no name.
 func NewSessions(c *Client, o SessionOptions) *Sessions {
-	if o.Prefix == "" && o.Name == "" {
-		c.unnamed("session store", "SessionOptions.Name")
-	}
-	o.Prefix = namespace(cmp.Or(o.Prefix, "sess"), o.Name)
+	o.Prefix = namespace("sess", o.Prefix, o.Name)
 	if o.Idle <= 0 {
 		o.Idle = 30 * time.Minute
 	}

@@ -115,7 +115,7 @@ func testSilentCallsEndWithContext(t *testing.T, s *virtualServer) {
 			return NewQueue(c, name()).Extend(ctx, Job{ID: "a", Try: 1}, time.Second)
 		},
 		"cache": func(ctx context.Context, c *Client) error {
-			_, err := NewCache[int](c, CacheOptions{}).Get(ctx, name(), func(context.Context) (int, error) { return 1, nil })
+			_, err := NewCache[int](c, CacheOptions{Name: "test"}).Get(ctx, name(), func(context.Context) (int, error) { return 1, nil })
 			return err
 		},
 		"idempotency key": func(ctx context.Context, c *Client) error {

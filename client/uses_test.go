@@ -19,7 +19,7 @@ import (
 
 func TestLimiter(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
-		ctx, l := t.Context(), NewLimiter(c)
+		ctx, l := t.Context(), NewNamedLimiter(c, Unnamed)
 		for _, limit := range []Limit{
 			FixedWindow{Limit: 3, Window: time.Hour}, FixedWindow{Limit: 3, Window: 24 * 365 * time.Hour, Aligned: true},
 			SlidingLog{Limit: 3, Window: time.Hour}, SlidingCounter{Limit: 3, Window: time.Hour},
@@ -89,7 +89,7 @@ func TestLimiter(t *testing.T) {
 
 func TestLimitHTTP(t *testing.T) {
 	c, id := dial(t, Options{}), name()
-	m := LimitHTTP{Limiter: NewLimiter(c), Limit: GCRA{Burst: 2, Count: 1, Period: 90 * time.Second}, Key: func(r *http.Request) string { return r.Header.Get("User") }}
+	m := LimitHTTP{Limiter: NewNamedLimiter(c, Unnamed), Limit: GCRA{Burst: 2, Count: 1, Period: 90 * time.Second}, Key: func(r *http.Request) string { return r.Header.Get("User") }}
 	m.Timeout = time.Minute
 	h := m.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") }))
 	get := func(user string) *httptest.ResponseRecorder {
@@ -198,7 +198,7 @@ func TestBoard(t *testing.T) {
 func TestSessions(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, user := t.Context(), name()
-		s := NewSessions(c, SessionOptions{Max: 2})
+		s := NewSessions(c, SessionOptions{Name: "test", Max: 2})
 		a, _, err := s.Create(ctx, user, map[string]string{"theme": "dark"})
 		if err != nil {
 			t.Fatal(err)
@@ -256,7 +256,7 @@ func TestSessions(t *testing.T) {
 		if err := s.Update(ctx, b, map[string]string{"x": "y"}); !errors.Is(err, ErrNotFound) {
 			t.Fatal("a session came back:", err)
 		}
-		reject := NewSessions(c, SessionOptions{Max: 1, Policy: Reject})
+		reject := NewSessions(c, SessionOptions{Name: "test", Max: 1, Policy: Reject})
 		if _, _, err := reject.Create(ctx, user, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,7 @@ func TestSessions(t *testing.T) {
 func TestSessionHTTP(t *testing.T) {
 	c := dial(t, Options{})
 	user := name()
-	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{}), Timeout: time.Minute}
+	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{Name: "test"}), Timeout: time.Minute}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/read", func(w http.ResponseWriter, r *http.Request) {
 		s := RequestSession(r.Context())
@@ -347,7 +347,7 @@ func TestSessionHTTP(t *testing.T) {
 // A session that cannot be stored is an error and no half of an answer; one that is flushed early has its cookie.
 func TestSessionHTTPWriter(t *testing.T) {
 	c := dial(t, Options{})
-	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{}), Timeout: time.Minute}
+	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{Name: "test"}), Timeout: time.Minute}
 	serve := func(f http.HandlerFunc) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		h.Handler(f).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
@@ -379,8 +379,8 @@ func TestCache(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, key := t.Context(), name()
 		// Two caches on one server are as two processes.
-		caches := []*Cache[string]{NewCache[string](c, CacheOptions{Timeout: time.Minute}),
-			NewCache[string](c, CacheOptions{Timeout: time.Minute})}
+		caches := []*Cache[string]{NewCache[string](c, CacheOptions{Name: "test", Timeout: time.Minute}),
+			NewCache[string](c, CacheOptions{Name: "test", Timeout: time.Minute})}
 		var loads atomic.Int64
 		load := func(ctx context.Context) (string, error) {
 			loads.Add(1)
@@ -585,8 +585,8 @@ func TestQueueStockCounters(t *testing.T) {
 func TestCacheGetMany(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, group := t.Context(), name()
-		caches := []*Cache[int]{NewCache[int](c, CacheOptions{Timeout: time.Minute}),
-			NewCache[int](c, CacheOptions{Timeout: time.Minute})}
+		caches := []*Cache[int]{NewCache[int](c, CacheOptions{Name: "test", Timeout: time.Minute}),
+			NewCache[int](c, CacheOptions{Name: "test", Timeout: time.Minute})}
 		var asked atomic.Int64
 		load := func(ctx context.Context, keys []string) (map[string]int, error) {
 			asked.Add(int64(len(keys)))

@@ -83,3 +83,17 @@ func TestIncludes(t *testing.T) {
 		}
 	}
 }
+
+func TestLibrariesRecognizeThemselvesUnderEachName(t *testing.T) {
+	for _, lib := range Libraries() {
+		for _, name := range lib.Names() {
+			source := lib.SourceAs(name)
+			if !strings.HasPrefix(source, "#!lua name="+name+"\n") || strings.Count(source, "#!lua") != 1 || !lib.isRelease(source) {
+				t.Errorf("%s as %s is not recognized: %.80q", lib.Name, name, source)
+			}
+			if lib.isRelease(source + "redis.register_function('mine', function() end)") {
+				t.Errorf("%s with a user's function counts as a release", name)
+			}
+		}
+	}
+}

@@ -76,6 +76,18 @@ func TestCLICallsByName(t *testing.T) {
 	}
 }
 
+func TestScriptsLoadKeepsUsersLibrary(t *testing.T) {
+	server := startImportServer(t)
+	server.do("FUNCTION", "LOAD", "#!lua name=util\nredis.register_function('mine', function() return 'mine' end)")
+	for _, force := range []string{"--force=false", "--force"} {
+		out, err := exec.Command("evald", "scripts", "load", "--functions", "--addr", server.addr, force, "util").CombinedOutput()
+		list, _ := exec.Command("evald", "cli", "--addr", server.addr, "FUNCTION", "LIST").Output()
+		if err != nil || !strings.Contains(string(list), "mine") || !strings.Contains(string(list), "evald_util") {
+			t.Errorf("%s: %v: %s; the server has %s, want both libraries", force, err, out, list)
+		}
+	}
+}
+
 func TestScriptsLoadKeepsNewerLibrary(t *testing.T) {
 	server := startImportServer(t)
 	_, lock, _ := scripts.LookupFunction("lock_acquire")

@@ -26,6 +26,6 @@ end
 local now = now_us()
 local version = next_version(current, now)
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(math.floor(now / 1000) + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}

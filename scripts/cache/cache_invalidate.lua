@@ -18,7 +18,7 @@ local bad = needs(mode == 'hard' or mode == 'soft', 'mode must be hard or soft')
 if bad then return bad end
 
 local entry = KEYS[1]
-local g = redis.call('HGET', entry, 'g')
+local g, fresh = unpack(redis.call('HMGET', entry, 'g', 'f'))
 if not g and redis.call('EXISTS', entry) == 0 then
   return 0
 end
@@ -27,6 +27,7 @@ if mode == 'hard' then
   redis.call('HDEL', entry, 'v', 'n', 'o', 'l', 'w', 'd')
   redis.call('PEXPIRE', entry, int(grace))
 else
+  if fresh and fresh ~= '0' then redis.call('HSET', entry, 'u', fresh) end
   redis.call('HDEL', entry, 'o', 'l', 'w')
 end
 return 1

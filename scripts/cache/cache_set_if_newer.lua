@@ -24,6 +24,6 @@ if version <= current then
   return {version == current and 1 or 0, current}
 end
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(now_ms() + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}

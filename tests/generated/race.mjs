@@ -20,7 +20,7 @@ const limits = {
 };
 for (const [name, limit] of Object.entries(limits)) {
   await together(async () => {
-    for (let i = 0; i < 10; i++) if ((await evald.limiter(limit).take(name)).allowed) await redis.incr(`admitted:${name}`);
+    for (let i = 0; i < 10; i++) if ((await evald.limiter({ name: 'race', ...limit }).take(name)).allowed) await redis.incr(`admitted:${name}`);
   });
 }
 

@@ -28,7 +28,7 @@ def lock(_):
 
 def take(name):
     for _ in range(10):
-        if evald.limiter(LIMITS[name]).take(name).allowed:
+        if evald.limiter(LIMITS[name], name="race").take(name).allowed:
             client.incr("admitted:" + name)
 
 

@@ -92,7 +92,7 @@ func raceInGo(t *testing.T, rdb *redis.Client) {
 	for name, limit := range raceLimits() {
 		together(func() {
 			for range 10 {
-				res, err := client.NewLimiter(c).Allow(ctx, name, limit)
+				res, err := client.NewNamedLimiter(c, "race").Allow(ctx, name, limit)
 				if err != nil {
 					t.Error(err)
 				} else if res.Allowed {

@@ -1,12 +1,14 @@
 package generated
 
 import (
+	"bytes"
 	"flag"
 	"path/filepath"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -26,7 +28,11 @@ func TestBesideRelease(t *testing.T) {
 	addr := proctest.Start(t, proctest.Build(t), "--set", "enable-debug-command=yes")
 	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
 	defer rdb.Close()
-	old := processRunner(t, python, "-B", "runner/main.py", dir, addr, "python")
+	released := processRunner(t, python, "-B", "runner/main.py", dir, addr, "python")
+	old := func(t *testing.T, r request) []byte {
+		r.Args = bytes.ReplaceAll(r.Args, []byte(`"`+client.Unnamed+`"`), []byte("null"))
+		return released(t, r)
+	}
 	old(t, request{Op: "connect", As: "old", Args: []byte("{}")})
 	for _, name := range []string{"go", "ts", "python"} {
 		t.Run(name, func(t *testing.T) {

@@ -40,10 +40,10 @@ func (c cacheCall) load(context.Context) (any, error) {
 }
 
 func newScenarioCache(_ context.Context, a *app, o struct {
-	Name, Mark          string
-	TTL, Lease, Timeout millis
+	Name, Mark                 string
+	TTL, Stale, Lease, Timeout millis
 }) (any, error) {
-	options := client.CacheOptions{Name: o.Name, TTL: o.TTL.duration(), Lease: o.Lease.duration()}
+	options := client.CacheOptions{Name: o.Name, TTL: o.TTL.duration(), Stale: o.Stale.duration(), Lease: o.Lease.duration()}
 	options.Timeout = max(0, cmp.Or(o.Timeout.duration(), time.Minute))
 	encode := func(v any) (string, error) { b, err := json.Marshal(v); return o.Mark + string(b), err }
 	decode := func(s string) (v any, err error) {

@@ -18,12 +18,11 @@ func middlewareOperations() map[string]operation {
 		Closed  bool // an outage stops requests
 	}
 	return map[string]operation{
-		"connect.middleware": op(func(_ context.Context, a *app, o options) (h any, err error) {
+		"connect.middleware": op(func(_ context.Context, a *app, o options) (any, error) {
 			m := client.LimitHTTP{Limiter: client.NewNamedLimiter(a.Client, o.Rule.Name), Limit: o.Rule.limit(), Timeout: o.Timeout.duration()}
 			if o.Closed {
 				m.OnError = func(*http.Request, error) bool { return false }
 			}
-			defer func() { err, _ = recover().(error) }()
 			return m.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), nil
 		}),
 		"middleware.request": op(func(_ context.Context, h http.Handler, c struct{ From string }) (any, error) {

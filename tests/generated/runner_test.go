@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -26,7 +27,12 @@ type object = map[string]any
 
 // op gives an operation the types of its object and arguments.
 func op[Self, Args any](f func(ctx context.Context, self Self, args Args) (any, error)) operation {
-	return func(ctx context.Context, self any, text json.RawMessage) (any, error) {
+	return func(ctx context.Context, self any, text json.RawMessage) (_ any, err error) {
+		defer func() { // constructors panic where those of the other clients throw
+			if v := recover(); v != nil {
+				err = fmt.Errorf("panic: %v", v)
+			}
+		}()
 		var args Args
 		if err := json.Unmarshal(text, &args); err != nil {
 			return nil, err

@@ -15,7 +15,7 @@ func TestModelCache(t *testing.T) {
 			value, owner        string
 			fresh, gone, leased int64 // ms: until when fresh, kept, leased
 			negative            bool
-			version             int64
+			version, expires    int64 // expires is gone before a lease has prolonged it
 		}
 		e := &entry{}
 		source := 0 // what a load would return: it changes with every invalidation
@@ -80,7 +80,7 @@ func TestModelCache(t *testing.T) {
 					if e.owner == "" || e.leased <= ms || e.owner == owner {
 						state, mine = "miss", 1
 					}
-					if known {
+					if known && (e.expires == 0 || ms <= e.expires) {
 						state = "stale"
 					}
 				}
@@ -93,6 +93,9 @@ func TestModelCache(t *testing.T) {
 				if mine == 1 {
 					if e.owner != owner || e.leased <= ms {
 						e.leased = ms + lease
+					}
+					if known && e.expires == 0 {
+						e.expires = e.gone
 					}
 					e.owner = owner
 					e.gone = max(e.gone, e.leased)
@@ -143,7 +146,7 @@ func TestModelCache(t *testing.T) {
 				at, _ := m.rdb.Do(ctx, "PEXPIRETIME", k[0]).Int64()
 				v := m.rdb.HGet(ctx, k[0], "v").Val()
 				n := m.rdb.HGet(ctx, k[0], "n").Val()
-				*e = entry{value: v, negative: n == "1" && v == "", gone: max(at, 0), version: now}
+				*e = entry{value: v, negative: n == "1" && v == "", gone: max(at, 0), version: now, expires: e.expires}
 				if e.gone == 0 {
 					*e = entry{}
 				} else {

@@ -97,7 +97,7 @@ async def test_an_error_of_the_work_comes_out_and_the_lock_is_free(evald):
     ],
 )
 async def test_limits(evald, limit):
-    limiter, id = evald.limiter(limit), name()
+    limiter, id = evald.limiter(limit, name="test"), name()
     taken = [await limiter.take(id) for _ in range(4)]
     assert [(d.allowed, d.remaining) for d in taken] == [(True, 2), (True, 1), (True, 0), (False, 0)]
     assert 0 < taken[3].retry_after < math.inf
@@ -134,7 +134,7 @@ async def test_members_may_be_any_bytes(evald):
 
 
 async def test_sessions(evald):
-    sessions, user = evald.sessions(max=2), name()
+    sessions, user = evald.sessions(name="test", max=2), name()
     first = await sessions.create(user, {"theme": "dark"})
     read = await sessions.get(first.token)
     assert read.fields == {"theme": "dark"}
@@ -158,7 +158,7 @@ async def test_sessions(evald):
 
 
 async def test_one_of_many_loads(evald):
-    caches = [evald.cache(timeout=HOUR) for _ in range(3)]  # as in three processes
+    caches = [evald.cache(name="test", timeout=HOUR) for _ in range(3)]  # as in three processes
     key, loads = name(), []
 
     async def load():
@@ -172,7 +172,7 @@ async def test_one_of_many_loads(evald):
 
 
 async def test_a_cache_keeps_that_there_is_nothing(evald):
-    cache, key, loads = evald.cache(timeout=HOUR), name(), []
+    cache, key, loads = evald.cache(name="test", timeout=HOUR), name(), []
 
     async def nothing():
         loads.append(1)
@@ -182,7 +182,7 @@ async def test_a_cache_keeps_that_there_is_nothing(evald):
 
 
 async def test_a_load_that_fails_keeps_nobody_waiting(evald):
-    cache, key = evald.cache(timeout=HOUR), name()
+    cache, key = evald.cache(name="test", timeout=HOUR), name()
 
     async def fail():
         raise ZeroDivisionError
@@ -196,7 +196,7 @@ async def test_a_load_that_fails_keeps_nobody_waiting(evald):
 
 
 async def test_a_refresh_has_the_context_of_its_caller(evald):
-    cache, key, tenant = evald.cache(timeout=HOUR), name(), contextvars.ContextVar("tenant", default="default")
+    cache, key, tenant = evald.cache(name="test", timeout=HOUR), name(), contextvars.ContextVar("tenant", default="default")
 
     async def load():
         return f"rows of {tenant.get()}"
@@ -212,7 +212,7 @@ async def test_a_refresh_has_the_context_of_its_caller(evald):
 
 
 async def test_a_serializer_may_return_bytes(evald):
-    cache, key, value = evald.cache(serializer=pickle, timeout=HOUR), name(), {1: (b"\xff", HOUR)}
+    cache, key, value = evald.cache(name="test", serializer=pickle, timeout=HOUR), name(), {1: (b"\xff", HOUR)}
 
     async def load():
         loads.append(1)
@@ -227,7 +227,7 @@ async def test_a_cache_without_a_server_loads():
         return 7
 
     client = redis.asyncio.Redis(port=1, retry=redis.asyncio.retry.Retry(NoBackoff(), 0))
-    assert await Evald(client).cache().get("key", load) == 7
+    assert await Evald(client).cache(name="test").get("key", load) == 7
 
 
 async def test_new_jobs_wake_a_worker(evald):

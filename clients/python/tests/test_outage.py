@@ -64,7 +64,7 @@ async def test_a_pool_that_others_hold_is_no_outage(url: str, stall: float) -> N
 
     client = redis.asyncio.Redis.from_url(url, max_connections=1)
     await client.pubsub().subscribe("holds the connection")
-    status = middleware(evald.asyncio.Evald(client).limiter(evald.FixedWindow(5, 60_000)), timeout=50)
+    status = middleware(evald.asyncio.Evald(client).limiter(evald.FixedWindow(5, 60_000), name="test"), timeout=50)
     loop = asyncio.get_running_loop()
     turn = loop.call_soon(slow_turn)
     try:

@@ -114,7 +114,7 @@ async def test_a_task_that_blocks_its_loop_can_tell(proxy: Proxy) -> None:
 
 
 def test_a_cache_lease_passes_on(proxy: Proxy) -> None:
-    key, cache = secrets.token_hex(6), proxy.rival.cache(ttl=60_000, timeout=4000)
+    key, cache = secrets.token_hex(6), proxy.rival.cache(name="test", ttl=60_000, timeout=4000)
 
     def load() -> str:
         proxy.passing.clear()
@@ -122,7 +122,7 @@ def test_a_cache_lease_passes_on(proxy: Proxy) -> None:
         proxy.passing.set()
         return "old"
 
-    evald.Evald(redis.Redis.from_url(proxy.url)).cache(ttl=60_000, lease=200).get(key, load)
+    evald.Evald(redis.Redis.from_url(proxy.url)).cache(name="test", ttl=60_000, lease=200).get(key, load)
     assert cache.get(key, lambda: "missing") == "new"
 
 

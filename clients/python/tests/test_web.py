@@ -32,7 +32,7 @@ def test_flask(url, user):
     flask = pytest.importorskip("flask")
     app = flask.Flask("test")
     app.wsgi_app = evald.wsgi.RateLimit(
-        app.wsgi_app, Evald(redis.Redis.from_url(url)).limiter(LIMIT), key=lambda _: user, timeout=60_000
+        app.wsgi_app, Evald(redis.Redis.from_url(url)).limiter(LIMIT, name="test"), key=lambda _: user, timeout=60_000
     )
     app.route("/")(lambda: "hello")
     browser = app.test_client()
@@ -43,7 +43,7 @@ def test_fastapi(url, user):
     fastapi = pytest.importorskip("fastapi")
     testclient = pytest.importorskip("fastapi.testclient")
     app = fastapi.FastAPI()
-    limiter = evald.asyncio.Evald(redis.asyncio.Redis.from_url(url)).limiter(LIMIT)
+    limiter = evald.asyncio.Evald(redis.asyncio.Redis.from_url(url)).limiter(LIMIT, name="test")
     app.add_middleware(evald.asgi.RateLimit, limiter=limiter, key=lambda _: user, timeout=60_000)
     app.get("/")(lambda: "hello")
     with testclient.TestClient(app) as browser:
@@ -57,7 +57,7 @@ def test_requests_pass_when_the_limit_cannot_be_asked(on_error, status):
         return []
 
     got = []
-    limiter = Evald(redis.Redis(port=1, retry=Retry(NoBackoff(), 0))).limiter(LIMIT)
+    limiter = Evald(redis.Redis(port=1, retry=Retry(NoBackoff(), 0))).limiter(LIMIT, name="test")
     evald.wsgi.RateLimit(app, limiter, on_error=on_error)({"REMOTE_ADDR": "a"}, lambda line, _: got.append(line[:3]))
     assert got == [status]
 
@@ -72,7 +72,7 @@ def test_an_unread_refusal_is_no_outage(url, user):
                 raise refusals.pop()
             return super().get_connection(*args, **options)
 
-    limiter = Evald(redis.Redis(connection_pool=Pool.from_url(url))).limiter(LIMIT)
+    limiter = Evald(redis.Redis(connection_pool=Pool.from_url(url))).limiter(LIMIT, name="test")
     gate = evald.wsgi.RateLimit(None, limiter, key=lambda _: user, timeout=60_000)
     assert gate.decide({})[0] == 200
     refusals.append(redis.ConnectionError("Connection not ready"))
@@ -88,14 +88,14 @@ def test_a_client_of_the_wrong_kind_is_refused():
 
 def test_a_limiter_of_the_wrong_kind_is_refused():
     with pytest.raises(TypeError, match=r"evald\.asyncio\.Evald"):
-        evald.asgi.RateLimit(None, Evald(redis.Redis()).limiter(LIMIT))
+        evald.asgi.RateLimit(None, Evald(redis.Redis()).limiter(LIMIT, name="test"))
     with pytest.raises(TypeError, match=r"evald\.Evald"):
-        evald.wsgi.RateLimit(None, evald.asyncio.Evald(redis.asyncio.Redis()).limiter(LIMIT))
+        evald.wsgi.RateLimit(None, evald.asyncio.Evald(redis.asyncio.Redis()).limiter(LIMIT, name="test"))
 
 
 def test_a_wrong_password_is_no_outage(url):
     client = redis.Redis.from_url(url, username="nobody", password="wrong", retry=Retry(NoBackoff(), 0))
-    limiter = Evald(client).limiter(LIMIT)
+    limiter = Evald(client).limiter(LIMIT, name="test")
     with pytest.raises(redis.RedisError):
         evald.wsgi.RateLimit(None, limiter, timeout=60_000).decide({"REMOTE_ADDR": "a"})
 

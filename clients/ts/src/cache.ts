@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Cache as Functions } from './functions.js';
-import { Guard, isOutage } from './guard.js';
+import { Guard, isFull, isOutage } from './guard.js';
 import { namespace, tagged } from './keys.js';
 import { pause } from './lock.js';
 import { Log } from './log.js';
@@ -13,10 +13,10 @@ export interface Serializer {
 
 export interface CacheOptions {
   /** Keeps this cache's entries apart from those of others. */
-  name?: string;
+  name: string;
   /** Ms for which a value is fresh: 60,000. */
   ttl?: number;
-  /** Ms after that in which it is served while one caller reloads it: as long as ttl. */
+  /** Ms after that in which it is served while one caller reloads it: 0. */
   stale?: number;
   /** Ms after which others take over the load of a process that died: 10,000. A load renews it for six times that, or a minute. */
   lease?: number;
@@ -58,17 +58,19 @@ export class Cache {
   private clock = 0;
   private readonly base: string;
   private readonly ttl: number;
+  private readonly stale: number;
   private readonly lease: number;
   private readonly serializer: Serializer;
   private readonly guard: Guard;
 
   constructor(
     private readonly functions: Functions,
-    private readonly options: CacheOptions = {},
+    private readonly options: CacheOptions,
     private readonly log = new Log(),
   ) {
-    this.base = namespace('cache', options.name);
+    this.base = namespace('cache', options?.name);
     this.ttl = options.ttl ?? 60_000;
+    this.stale = Math.ceil(options.stale ?? 0);
     this.lease = options.lease ?? 10_000;
     this.serializer = options.serializer ?? JSON;
     this.guard = new Guard(log, `the cache ${this.base} is unavailable, so values are loaded`, options.timeout);
@@ -107,7 +109,7 @@ export class Cache {
     await this.change(stored.entry, () => this.functions.cacheFill({ ...stored, owner, delta: 0 }));
   }
 
-  /** Says that the source has changed. `soft` lets the old value be served while it is reloaded. */
+  /** Says that the source has changed. `soft` lets the old value be served while it is reloaded, until its ttl and stale have passed. */
   async invalidate(key: string, { soft = false } = {}): Promise<void> {
     const entry = this.entry(key);
     const mode = soft ? 'soft' : 'hard';
@@ -174,9 +176,9 @@ export class Cache {
   /** Reads an entry or takes its lease. A server without free memory or disk refuses that, but can still return a fresh entry. */
   private async read({ entry, owner }: Load): ReturnType<Functions['cacheGetOrLease']> {
     try {
-      return await this.functions.cacheGetOrLease({ entry, owner, lease: this.lease });
+      return await this.functions.cacheGetOrLease({ entry, owner, lease: this.lease, stale: this.stale });
     } catch (error) {
-      if (!(error instanceof Error && /^(OOM|MISCONF) /.test(error.message))) throw error;
+      if (!isFull(error)) throw error;
       const { value, fresh, version } = await this.functions.cacheGetXfetch({ entry, beta: 0 });
       if (fresh === 0) throw error;
       return { state: value === null ? 'negative' : 'hit', value, lease: false, wait: 0, version };
@@ -238,7 +240,7 @@ export class Cache {
   private stored(entry: string, text: string | null, ttl: number) {
     const negative = text === null;
     const fresh = ttl * (negative ? 0.1 : 1) * (1 - 0.1 * Math.random()); // not all at the same moment
-    const stale = negative ? 0 : Math.ceil(this.options.stale ?? ttl);
+    const stale = negative ? 0 : this.stale;
     return { entry, channel: `${entry}:filled`, value: text ?? '', ttl: Math.max(1, Math.ceil(fresh)), stale, negative };
   }
 

@@ -42,6 +42,12 @@ export function isOutage(error: unknown): boolean {
   return !isReply(error) || unavailable.test(error.message);
 }
 
+/** Whether the server has refused a write for lack of memory or disk space. */
+export const isFull = (error: unknown): boolean => is(/^(OOM|MISCONF) /, error);
+
+/** Whether the server is full, is not the key's primary or lacks replicas. */
+export const refusesWrites = (error: unknown): boolean => isFull(error) || is(/^(READONLY|MOVED|NOREPLICAS) /, error);
+
 /** Gives requests a deadline, acts as a circuit breaker, and logs outages. */
 export class Guard {
   private timeouts = 0;

@@ -3,7 +3,7 @@
  * express-session. Nothing here imports these packages; it fits their types.
  */
 import { isIPv6 } from 'node:net';
-import { Guard, isOutage, OverloadedError } from './guard.js';
+import { Guard, isOutage, OverloadedError, refusesWrites } from './guard.js';
 import type { Decision, Limiter } from './index.js';
 import { Log } from './log.js';
 
@@ -71,12 +71,20 @@ function gate<Request extends { ip?: string | undefined }>(limiter: Limiter, o: 
     log.failure('requests pass without a rate limit', 'they have no address; trust your proxy or pass a key');
     return undefined;
   };
+  const take = async (id: string, cost: number) => {
+    try {
+      return await limiter.take(id, cost);
+    } catch (error) {
+      if (!refusesWrites(error)) throw error;
+      return limiter.countLocally(id, cost, error);
+    }
+  };
   return async (request: Request): Promise<Answer> => {
     const id = (o.key ?? address)(request);
     if (id === undefined) return { status: 200, headers: {} };
     const cost = o.cost?.(request) ?? 1;
     try {
-      const d = await guard.run(() => limiter.take(id, cost), { id, probe: async () => limiter.take(id, 0) });
+      const d = await guard.run(() => take(id, cost), { id, probe: () => take(id, 0) });
       return { status: d.allowed ? 200 : 429, headers: headers(d) };
     } catch (error) {
       if (error instanceof OverloadedError) return { status: 503, headers: {} };

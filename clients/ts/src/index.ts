@@ -57,7 +57,10 @@ export class Evald {
     };
   }
 
-  /** Loads the functions, except where a newer version is loaded. Calls load what is missing or older by themselves. */
+  /**
+   * Loads the functions, except where a newer version is loaded. Calls load what is missing or older by themselves. A user's library
+   * of the same name is never replaced.
+   */
   load(): Promise<void> {
     return load(this.client);
   }
@@ -81,7 +84,6 @@ export class Evald {
   }
 
   limiter(limit: Limit): Limiter {
-    this.log.instance('limiter', limit.name);
     return new Limiter(this.functions.ratelimit, limit, this.log);
   }
 
@@ -89,13 +91,11 @@ export class Evald {
     return new Board(this.functions.leaderboard, group, name, options);
   }
 
-  sessions(options?: SessionOptions): Sessions {
-    this.log.instance('session store', options?.name);
+  sessions(options: SessionOptions): Sessions {
     return new Sessions(this.functions.session, options);
   }
 
-  cache(options?: CacheOptions): Cache {
-    this.log.instance('cache', options?.name);
+  cache(options: CacheOptions): Cache {
     return new Cache(this.functions.cache, options, this.log);
   }
 }

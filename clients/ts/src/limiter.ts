@@ -2,21 +2,18 @@ import type { Ratelimit } from './functions.js';
 import { namespace, tagged } from './keys.js';
 import { Log } from './log.js';
 
-/**
- * A rate limit. Times are in ms. Its `name` keeps its counts apart from those of other limiters; all limiters without one
- * share theirs.
- */
+/** A rate limit. Times are in ms. Its `name` keeps its counts apart from those of other limiters. */
 export type Limit =
   /** `count` units a period, evenly, with up to `burst` at once. The best default. */
-  | { name?: string; algorithm?: 'gcra'; count: number; period: number; burst?: number }
+  | { name: string; algorithm?: 'gcra'; count: number; period: number; burst?: number }
   /** `limit` units a window. The cheapest, but up to twice as many can pass around a window's edge. */
-  | { name?: string; algorithm: 'fixed'; limit: number; window: number; aligned?: boolean }
+  | { name: string; algorithm: 'fixed'; limit: number; window: number; aligned?: boolean }
   /** `limit` units (up to 10,000) in any window, exactly, at about 100 bytes a unit. */
-  | { name?: string; algorithm: 'sliding_log'; limit: number; window: number }
+  | { name: string; algorithm: 'sliding_log'; limit: number; window: number }
   /** About `limit` units in any window, in constant space. */
-  | { name?: string; algorithm: 'sliding_counter'; limit: number; window: number }
+  | { name: string; algorithm: 'sliding_counter'; limit: number; window: number }
   /** Bursts of up to `capacity`, then `refill` units every interval. */
-  | { name?: string; algorithm: 'token_bucket'; capacity: number; refill: number; interval: number };
+  | { name: string; algorithm: 'token_bucket'; capacity: number; refill: number; interval: number };
 
 export interface Decision {
   allowed: boolean;
@@ -54,6 +51,19 @@ export class Limiter {
     return { allowed: !r.limited, limit: r.limit, remaining: r.remaining, retryAfter, resetAfter: r.resetAfter };
   }
 
+  /** @internal Decides on a request that the server has refused to count. */
+  async countLocally(id: string, cost: number, refusal: unknown): Promise<Decision> {
+    if (!(cost >= 0)) throw new RangeError(`the cost ${cost} is not 0 or more`);
+    this.log.watchdog.progress();
+    this.log.failure(`the rate limit ${this.label} cannot write to the server, so this process counts its own requests`, refusal);
+    const key = this.key(id);
+    const { limit, window, ...params } = describe(this.rule);
+    const stored = await this.functions
+      .rlPeek({ key, algorithm: this.rule.algorithm ?? 'gcra', ...params })
+      .catch(() => ({ limit, remaining: limit, resetAfter: 0 })); // a full Redis also refuses to load the library
+    return this.log.localCounts.take(key, stored, Number(window), Number(cost));
+  }
+
   /** Forgets what an id has used. */
   async reset(id: string): Promise<void> {
     await this.functions.rlReset({ limits: [this.key(id)] });
@@ -61,8 +71,7 @@ export class Limiter {
 
   /** The algorithms store different types, so each has its own key. */
   private key(id: string): string {
-    const { name, algorithm = 'gcra' } = this.rule;
-    return tagged(name ? `${this.label}:${algorithm}` : 'rl', id);
+    return tagged(this.label === 'rl' ? this.label : `${this.label}:${this.rule.algorithm ?? 'gcra'}`, id);
   }
 
   private call(key: string, cost: number) {
@@ -79,6 +88,26 @@ export class Limiter {
         return f.rlTokenBucket({ key, capacity: rule.capacity, refill: rule.refill, interval: rule.interval, cost });
       default:
         return f.rlGcra({ key, maxBurst: (rule.burst ?? 1) - 1, count: rule.count, period: rule.period, cost });
+    }
+  }
+}
+
+/** Returns the parameters of rl_peek, the units that a rule admits at once, and the ms in which it regains them all. */
+function describe(rule: Limit): { a: number; b: number; c: number; limit: number; window: number } {
+  switch (rule.algorithm) {
+    case 'fixed':
+    case 'sliding_log':
+    case 'sliding_counter': {
+      const { limit, window } = rule;
+      return { a: limit, b: Math.ceil(window), c: rule.algorithm === 'fixed' && rule.aligned ? 1 : 0, limit, window };
+    }
+    case 'token_bucket': {
+      const { capacity, refill, interval } = rule;
+      return { a: capacity, b: refill, c: Math.ceil(interval), limit: capacity, window: Math.ceil(capacity / refill) * interval };
+    }
+    default: {
+      const { burst = 1, count, period } = rule;
+      return { a: burst - 1, b: count, c: Math.ceil(period), limit: burst, window: (burst * period) / count };
     }
   }
 }

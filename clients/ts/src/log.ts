@@ -1,3 +1,4 @@
+import { LocalCounts } from './local.js';
 import { Watchdog } from './watchdog.js';
 
 /** Receives warnings. `console`, pino and winston fit. */
@@ -8,10 +9,10 @@ export interface Logger {
 /** The same failure is logged at most once in so many ms. */
 const INTERVAL = 10_000;
 
-/** The warnings of one `Evald`, and the watchdog that finds its outages. */
+/** The warnings of one `Evald`, the watchdog that finds its outages, and the requests that its server could not count. */
 export class Log {
   readonly watchdog = new Watchdog();
-  private readonly instances = new Map<string, number>();
+  readonly localCounts = new LocalCounts();
   private readonly failures = new Map<string, number>();
 
   /** `isServerFull` tells whether the server is at maxclients. */
@@ -19,16 +20,6 @@ export class Log {
     private readonly logger: Logger = console,
     readonly isServerFull = async () => false,
   ) {}
-
-  /** Counts an instance without a name, and warns about the second of its kind. */
-  instance(kind: string, name: string | undefined): void {
-    if (name) return;
-    const count = (this.instances.get(kind) ?? 0) + 1;
-    this.instances.set(kind, count);
-    if (count === 2) {
-      this.logger.warn(`evald: a second ${kind} without a name shares its keys with the first; give each a name with { name: '...' }`);
-    }
-  }
 
   warn(message: string): void {
     this.logger.warn(`evald: ${message}`);

@@ -1,5 +1,6 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
 import { isReply, libraries, over, send as sendOver, UnknownOutcomeError, version, type Call } from './functions.js';
+import { compare, loadedVersion, loadLibrary, type Send } from './library.js';
 
 /** A client of the package ioredis. */
 export interface Ioredis {
@@ -28,8 +29,6 @@ export interface NodeRedisCluster<Node = never> {
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- the type of a node is the package's own
 export type RedisClient = Ioredis | NodeRedis | NodeRedisSentinel | NodeRedisCluster<any>;
 
-type Send = (args: string[]) => Promise<unknown>;
-
 /** How long, in ms, calls wait for the first version check, which a silent primary of other keys may delay. */
 const CHECK_WAIT = 2000;
 /** The ms between later checks. They repair a library that an older client has overwritten: FUNCTION LOAD has no compare-and-set. */
@@ -56,43 +55,9 @@ async function onPrimaries(client: RedisClient, library: string, work: (send: Se
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
-/** Returns the version of a library on a node, or '' if it has none. */
-async function loadedVersion(send: Send, library: string): Promise<string> {
-  try {
-    return String(await send(['FCALL_RO', `${library}_version`, '0']));
-  } catch (error) {
-    if (/Function not found/.test(String(error))) return '';
-    if (!/NOPERM/.test(String(error))) throw error;
-  }
-  const listed = await send(['FUNCTION', 'LIST', 'LIBRARYNAME', library, 'WITHCODE']); // for a user who may only load
-  return /return '(\d+\.\d+\.\d+)'/.exec(JSON.stringify(listed))?.[1] ?? '';
-}
-
-/** Is negative if `have` is older than this package's libraries, and positive if it is newer. Text that is no version gives 0. */
-function compare(have: string): number {
-  if (!/^\d+\.\d+\.\d+$/.test(have)) return 0;
-  const ours = version.split('.');
-  return have.split('.').map((n, i) => Number(n) - Number(ours[i])).find((difference) => difference !== 0) ?? 0;
-}
-
-async function loadLibrary(send: Send, library: string): Promise<void> {
-  const { source } = libraries[library]!;
-  let have = await loadedVersion(send, library);
-  if (have === '') {
-    try {
-      await send(['FUNCTION', 'LOAD', source]); // without REPLACE, a library that another client has just loaded stays
-      return;
-    } catch (error) {
-      if (!/already exists/.test(String(error))) throw error;
-    }
-    have = await loadedVersion(send, library);
-  }
-  if (compare(have) <= 0) await send(['FUNCTION', 'LOAD', 'REPLACE', source]);
-}
-
 /** Loads libraries on every primary, except where a newer version is loaded. */
 export async function load(client: RedisClient, names = Object.keys(libraries)): Promise<void> {
-  for (const name of names) await onPrimaries(client, name, (send) => loadLibrary(send, name));
+  for (const name of names) await onPrimaries(client, name, async (send) => loadLibrary(send, name, await loadedVersion(send, name)));
 }
 
 /** Upgrades each library before its first call, and later in the background. A failure does not fail the call. */
@@ -135,7 +100,7 @@ class VersionChecks {
         const have = await loadedVersion(send, library);
         this.progress();
         if (compare(have) >= 0) return;
-        await send(['FUNCTION', 'LOAD', 'REPLACE', libraries[library]!.source]).catch((error) => {
+        await loadLibrary(send, library, have).catch((error) => {
           const message = `the server keeps version ${have} of the library ${library}, because loading ${version} failed`;
           if (isReply(error)) this.warn(message, error);
           throw error;

@@ -6,7 +6,7 @@ import { namespace } from './keys.js';
 /** A shorter `idle` or `absolute` applies to an existing session when it is next read. Longer ones apply to new sessions. */
 export interface SessionOptions {
   /** Keeps this store's sessions apart from those of others: it accepts only its own tokens. */
-  name?: string;
+  name: string;
   /** Ms without use after which a session ends: 30 minutes. */
   idle?: number;
   /** Ms after which it ends in any case: 24 hours. */
@@ -33,13 +33,16 @@ const GRACE = 10_000;
 
 /** Stores sessions. They are the same as those of `client.Sessions` in Go and `Sessions` in Python. */
 export class Sessions {
-  private readonly options: Required<SessionOptions>;
+  private readonly base: string;
+  private readonly options: Required<Omit<SessionOptions, 'name'>>;
 
   constructor(
     private readonly functions: Functions,
-    { name = '', idle = 30 * 60_000, absolute = 24 * 3_600_000, max = 0, policy = 'oldest' }: SessionOptions = {},
+    options: SessionOptions,
   ) {
-    this.options = { name, idle, absolute, max, policy };
+    this.base = namespace('sess', options?.name);
+    const { idle = 30 * 60_000, absolute = 24 * 3_600_000, max = 0, policy = 'oldest' } = options;
+    this.options = { idle, absolute, max, policy };
   }
 
   /** Starts a session. Without a user there is no cap. `ended` are the ids of sessions that the cap has ended. */
@@ -163,7 +166,7 @@ export class Sessions {
 
   /** All keys of a user share a slot, which the tag decides. */
   private keys(tag: string, id: string) {
-    const user = `${namespace('sess', this.options.name)}:{${tag}}`;
+    const user = `${this.base}:{${tag}}`;
     return { sess: `${user}:${id}`, idx: `${user}:idx` };
   }
 }

@@ -40,16 +40,15 @@ const mark = (sid: string) => createHash('sha256').update(sid).digest('base64url
 export function sessionStore<Store extends object>(
   Base: new (...args: never[]) => Store, // express-session wants its own class to be the parent
   evald: Evald,
-  options: { name?: string; idle?: number; absolute?: number; timeout?: number } = {},
+  options: { name: string; idle?: number; absolute?: number; timeout?: number },
 ): Store & SessionStore {
-  const { name, idle = 24 * 3_600_000, absolute = 30 * 24 * 3_600_000, timeout = 2000 } = options;
+  const base = namespace('sess', options?.name);
+  const { idle = 24 * 3_600_000, absolute = 30 * 24 * 3_600_000, timeout = 2000 } = options;
   const functions = evald.functions.session;
-  const base = namespace('sess', name);
   const keys = (sid: string) => ({ sess: tagged(base, sid), idx: `${tagged(base, sid)}:idx` });
   const guard = new Guard(evald.log, `the session store ${base} is unavailable`, timeout);
   /** The last save of each session object. It gives the id under which the object has been stored. */
   const saves = new WeakMap<SessionData, Promise<string | undefined>>();
-  evald.log.instance('session store', name);
 
   async function write(sid: string, json: string, time: number, known: boolean): Promise<unknown> {
     if (time <= 0) return functions.sessDestroy(keys(sid));

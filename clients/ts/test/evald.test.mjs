@@ -86,7 +86,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
         { algorithm: 'sliding_counter', limit: 3, window: 3_600_000 },
         { algorithm: 'token_bucket', capacity: 3, refill: 1, interval: 3_600_000 },
       ]) {
-        const limiter = evald.limiter(rule);
+        const limiter = evald.limiter({ name: 'test', ...rule });
         const id = name();
         const taken = [];
         for (let i = 0; i < 4; i++) taken.push(await limiter.take(id));
@@ -121,7 +121,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
     });
 
     it('keeps sessions', async () => {
-      const sessions = evald.sessions({ max: 2 });
+      const sessions = evald.sessions({ name: 'test', max: 2 });
       const user = name();
       const first = await sessions.create(user, { theme: 'dark' });
       const read = await sessions.get(first.token);
@@ -142,7 +142,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
     });
 
     it('caches: one of many loads', async () => {
-      const caches = [1, 2, 3].map(() => evald.cache({ timeout: 60_000 })); // as in three processes
+      const caches = [1, 2, 3].map(() => evald.cache({ name: 'test', timeout: 60_000 })); // as in three processes
       const key = name();
       let loads = 0;
       const load = async () => {
@@ -164,7 +164,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
 
 describe('web servers', () => {
   const evald = new Evald(ioredis);
-  const limiter = evald.limiter({ count: 1, period: 3_600_000 });
+  const limiter = evald.limiter({ name: 'test', count: 1, period: 3_600_000 });
 
   /** Calls a server twice, and returns what the limit said. */
   async function twice(address) {
@@ -209,7 +209,7 @@ describe('web servers', () => {
   it('stores the sessions of express-session, and brings none back', async () => {
     const session = (await import('express-session')).default;
     const express = (await import('express')).default;
-    const store = sessionStore(session.Store, evald);
+    const store = sessionStore(session.Store, evald, { name: 'test' });
     const app = express().use(session({ store, secret: 'test', resave: false, saveUninitialized: false }));
     app.get('/count', (req, res) => void res.send(String((req.session.count = (req.session.count ?? 0) + 1))));
     app.get('/slow', async (req, res) => {

@@ -66,19 +66,19 @@ for (const [client, connect] of Object.entries(clients)) {
 
   add(`${client}: a set that timed out does not replace a later value`, connect, async ({ evald, silence, resume }) => {
     const key = randomUUID();
-    const cache = direct.cache({ timeout: 10_000 });
-    await evald.cache({ timeout: 10_000 }).set(key, 'first');
+    const cache = direct.cache({ name: 'test', timeout: 10_000 });
+    await evald.cache({ name: 'test', timeout: 10_000 }).set(key, 'first');
     silence();
-    await assert.rejects(evald.cache({ timeout: 50 }).set(key, 'old'), { name: 'TimeoutError' });
+    await assert.rejects(evald.cache({ name: 'test', timeout: 50 }).set(key, 'old'), { name: 'TimeoutError' });
     await cache.set(key, 'new');
     resume();
-    assert.equal(await evald.cache({ timeout: 10_000 }).get(key, async () => 'new'), 'new'); // on the same connection, so after it
+    assert.equal(await evald.cache({ name: 'test', timeout: 10_000 }).get(key, async () => 'new'), 'new'); // on the same connection, so after it
   });
 
   add(`${client}: a cache lease passes on, and the late value is refused`, connect, async ({ evald, silence, resume }) => {
     const key = randomUUID();
-    const cache = direct.cache({ ttl: 60_000, timeout: 10_000 });
-    await evald.cache({ ttl: 60_000, lease: 200 }).get(key, async () => {
+    const cache = direct.cache({ name: 'test', ttl: 60_000, timeout: 10_000 });
+    await evald.cache({ name: 'test', ttl: 60_000, lease: 200 }).get(key, async () => {
       silence();
       await cache.get(key, async () => 'new');
       resume();

@@ -101,3 +101,9 @@ it('fails and logs if the server is silent', async (t) => {
   assert.equal(await get('/act'), 500);
   assert.match(warnings.join(), /session store .* is unavailable/);
 });
+
+it('a store needs a name', () => {
+  for (const options of [undefined, {}, { name: '' }]) {
+    assert.throws(() => sessionStore(session.Store, new Evald(redis), options), /needs a name/);
+  }
+});

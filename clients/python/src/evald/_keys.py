@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from evald.functions import _text
 
+UNNAMED = "(unnamed)"
+"""The name of the instances whose keys have no name in them. Releases before 0.8.0 used those if none was given."""
+
 _ESCAPES = str.maketrans({"%": "%25", ":": "%3A", "{": "%7B", "}": "%7D"})
 
 
@@ -19,4 +22,9 @@ def tagged(base: str, id: object) -> str:
 
 def namespace(base: str, name: str | None) -> str:
     """What the keys of an instance begin with. A name can neither add a hash tag nor reach into another name's keys."""
-    return f"{base}:{text(name).translate(_ESCAPES)}" if name else base
+    if name is None or not text(name):
+        raise ValueError(
+            "a limiter, session store or cache needs a name, which keeps its data apart; "
+            f'"{UNNAMED}" reaches data that was stored without one'
+        )
+    return base if text(name) == UNNAMED else f"{base}:{text(name).translate(_ESCAPES)}"

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import math
+from typing import Literal
 
 from evald.values import GCRA, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
+
+Algorithm = Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"]
 
 MAX_UNITS = 10**9
 MAX_MS = 315_360_000_000  # ten years
 
 
-def validate(limit: Limit) -> str:
+def validate(limit: Limit) -> Algorithm:
     """Returns the name of the limit's algorithm, or raises ValueError."""
     if isinstance(limit, GCRA):
         period = _within("period in ms", ms(limit.period), MAX_MS)
@@ -31,6 +34,18 @@ def validate(limit: Limit) -> str:
         _within("limit times window", units * window, 2**50)
         return "sliding_counter"
     return "sliding_log" if isinstance(limit, SlidingLog) else "fixed"
+
+
+def describe(limit: Limit) -> tuple[tuple[int, int, int], int, float]:
+    """The parameters of rl_peek, the units that a limit admits at once, and the ms in which it regains them all."""
+    if isinstance(limit, GCRA):
+        burst, count, period = int(limit.burst), int(limit.count), ms(limit.period)
+        return (burst - 1, count, period), burst, burst * period / count
+    if isinstance(limit, TokenBucket):
+        capacity, refill, interval = int(limit.capacity), int(limit.refill), ms(limit.interval)
+        return (capacity, refill, interval), capacity, math.ceil(capacity / refill) * interval
+    units, window = int(limit.limit), ms(limit.window)
+    return (units, window, int(isinstance(limit, FixedWindow) and limit.aligned)), units, window
 
 
 def _within(name: str, value: float, most: int) -> int:

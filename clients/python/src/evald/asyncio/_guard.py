@@ -30,6 +30,7 @@ _UNAVAILABLE = re.compile(
     r"|RedisClusterException: Redis Cluster cannot be connected"
     r"|ResponseError: (CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED) "
 )
+_NOT_WRITABLE = re.compile(r"(ReadOnly|Moved)Error: |ResponseError: (MOVED|NOREPLICAS) ")
 # Older versions of redis-py have no class for a full pool. Error 24 is EMFILE.
 _POOL_FULL = re.compile(r"Too many connections|No connection available|Error 24 |\[Errno 24\]")
 _MAX_CLIENTS = "max number of clients"
@@ -62,6 +63,11 @@ def is_inconclusive(error: BaseException) -> bool:
 def is_full(error: BaseException) -> bool:
     """Whether the server has refused a write for lack of memory or disk space."""
     return type(error).__name__ == "OutOfMemoryError" or str(error).startswith(("OOM ", "MISCONF "))
+
+
+def refuses_writes(error: BaseException) -> bool:
+    """Whether the server is full, is not the key's primary or lacks replicas."""
+    return is_full(error) or bool(_NOT_WRITABLE.match(f"{type(error).__name__}: {error}"))
 
 
 def is_outage(error: BaseException) -> bool:

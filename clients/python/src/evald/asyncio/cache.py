@@ -56,17 +56,17 @@ class Cache:
         self,
         functions: functions.AsyncCache,
         ttl: Time,
-        stale: Time | None,
+        stale: Time,
         lease: Time,
         *,
-        name: str | None = None,
+        name: str,
         serializer: Serializer | None = None,
         timeout: Time = 500,
         log: Log | None = None,
     ) -> None:
         self._base = namespace("cache", name)
         self._functions = functions
-        self._ttl, self._stale, self._lease = ms(ttl), stale, ms(lease)
+        self._ttl, self._stale, self._lease = ms(ttl), ms(stale or 0), ms(lease)
         self._serializer: Serializer = serializer or json
         self._log, self._timeout = log or Log(), timeout
         self._guard = Guard(self._log, f"the cache {self._base} is unavailable, so values are loaded", timeout)
@@ -104,7 +104,10 @@ class Cache:
         await self._change(key, lambda: self._functions.cache_fill(**stored, owner=owner, delta=0))
 
     async def invalidate(self, key: str, *, soft: bool = False) -> None:
-        """Says that the source has changed. `soft` lets the old value be served while it is reloaded."""
+        """Says that the source has changed.
+
+        `soft` lets the old value be served while it is reloaded, until its ttl and stale have passed.
+        """
         entry, invalidate = self._entry(key), self._functions.cache_invalidate
         await self._change(key, lambda: invalidate(entry=entry, mode="soft" if soft else "hard", grace=self._lease))
 
@@ -166,7 +169,9 @@ class Cache:
     async def _read(self, lookup: _Lookup) -> CacheGetOrLease:
         """Reads an entry or takes its lease. A full server refuses that, but can still return a fresh entry."""
         try:
-            return await self._functions.cache_get_or_lease(entry=lookup.entry, owner=lookup.owner, lease=self._lease)
+            return await self._functions.cache_get_or_lease(
+                entry=lookup.entry, owner=lookup.owner, lease=self._lease, stale=self._stale
+            )
         except Exception as error:
             if not is_full(error):
                 raise
@@ -228,7 +233,7 @@ class Cache:
             "channel": f"{entry}:filled",
             "value": text or "",
             "ttl": max(1, math.ceil(fresh)),
-            "stale": 0 if negative else ms(ttl if self._stale is None else self._stale),
+            "stale": 0 if negative else self._stale,
             "negative": negative,
         }
 

@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import math
-import re
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -13,6 +12,7 @@ from redis.exceptions import NoPermissionError, ResponseError
 
 from evald import functions
 from evald._log import Log, logger
+from evald.asyncio._library import compare, load_library, loaded_version
 from evald.asyncio._tasks import Flight, check, within
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
@@ -29,7 +29,7 @@ class Evald:
     """All patterns over one client, which the caller closes.
 
     `prefix` and a colon are put before every key and channel, also in `functions`, so that applications can share a
-    server. Limiters, session stores and caches take a `name`; those of a kind that have none share their keys.
+    server. Limiters, session stores and caches need a `name`, which is part of their keys.
     """
 
     def __init__(self, client: RedisClient, *, prefix: str = "") -> None:
@@ -40,7 +40,10 @@ class Evald:
         self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:
-        """Loads the functions, except where a newer version is loaded. Calls load what is missing or older."""
+        """Loads the functions, except where a newer version is loaded. Calls load what is missing or older.
+
+        A user's library of the same name is never replaced.
+        """
         for library in functions.libraries:
             await load(self._client, library)
 
@@ -67,9 +70,8 @@ class Evald:
         """A queue of jobs."""
         return Queue(self.functions.util, name, self._client, self._prefix, self._log)
 
-    def limiter(self, limit: Limit, *, name: str | None = None) -> Limiter:
+    def limiter(self, limit: Limit, *, name: str) -> Limiter:
         """A rate limiter. Raises ValueError if the limit is invalid."""
-        self._log.instance("limiter", name)
         return Limiter(self.functions.ratelimit, limit, name=name, log=self._log)
 
     def board(
@@ -96,7 +98,7 @@ class Evald:
     def sessions(
         self,
         *,
-        name: str | None = None,
+        name: str,
         idle: Time = 30 * 60_000,
         absolute: Time = 24 * 3_600_000,
         max: int = 0,
@@ -107,25 +109,23 @@ class Evald:
         Beyond `max` for a user (0: any number) the oldest ends, or the one unused for longest ("lru"), or create raises
         TakenError ("reject"). Shorter durations apply to an existing session when it is next read.
         """
-        self._log.instance("session store", name)
         return Sessions(self.functions.session, idle, absolute, max, policy, name=name)
 
     def cache(
         self,
         *,
-        name: str | None = None,
+        name: str,
         ttl: Time = 60_000,
-        stale: Time | None = None,
+        stale: Time = 0,
         lease: Time = 10_000,
         serializer: Serializer | None = None,
         timeout: Time = 500,
     ) -> Cache:
         """A cache of values that are fresh for `ttl`, kept as JSON or by `serializer`.
 
-        For as long again, or for `stale`, they are served while one caller reloads them. Others take over the load of a
+        For `stale` after that, they are still served while one caller reloads them. Others take over the load of a
         process that died after `lease`. One request waits `timeout` for the server.
         """
-        self._log.instance("cache", name)
         return Cache(
             self.functions.cache, ttl, stale, lease, name=name, serializer=serializer, timeout=timeout, log=self._log
         )
@@ -197,12 +197,12 @@ class Connection(functions.AsyncEvaldSender):
         """Replaces older versions. A missing library is left to the call that misses it."""
 
         async def upgrade(send: Callable[..., Any]) -> None:
-            have = await _loaded_version(send, library)
+            have = await loaded_version(send, library)
             self._progress()
-            if _numbers(have) >= _numbers(functions.version):
+            if compare(have) >= 0:
                 return
             try:
-                await send("FUNCTION LOAD", "REPLACE", functions.libraries[library][1])
+                await load_library(send, library, have)
             except ResponseError as error:
                 message = "evald: the server keeps version %s of the library %s, because loading %s failed: %s"
                 logger.warning(message, have, library, functions.version, error)
@@ -218,20 +218,9 @@ class Connection(functions.AsyncEvaldSender):
 
 async def load(client: Any, library: str) -> None:
     """Loads a library on every primary, except where a newer version is loaded."""
-    source = functions.libraries[library][1]
 
     async def load_on(send: Callable[..., Any]) -> None:
-        have = await _loaded_version(send, library)
-        if not have:
-            try:
-                await send("FUNCTION LOAD", source)  # without REPLACE, what another client has just loaded stays
-                return
-            except ResponseError as error:
-                if "already exists" not in str(error):
-                    raise
-            have = await _loaded_version(send, library)
-        if _numbers(have) <= _numbers(functions.version):
-            await send("FUNCTION LOAD", "REPLACE", source)
+        await load_library(send, library, await loaded_version(send, library))
 
     await _on_primaries(client, load_on)
 
@@ -251,23 +240,3 @@ async def _on_primaries(client: Any, work: Callable[[Callable[..., Any]], Any]) 
             errors.append(error)
     if errors:
         raise errors[0]
-
-
-async def _loaded_version(send: Callable[..., Any], library: str) -> str:
-    """The version of a library on a node, or "" if it has none."""
-    try:
-        have = await send("FCALL_RO", f"{library}_version", 0)
-    except NoPermissionError:  # a user who may only load
-        listed = await send("FUNCTION LIST", "LIBRARYNAME", library, "WITHCODE")
-        found = re.search(r"return \\?'(\d+\.\d+\.\d+)\\?'", str(listed))
-        return found[1] if found else ""
-    except ResponseError as error:
-        if "Function not found" not in str(error):
-            raise
-        return ""
-    return have.decode(errors="replace") if isinstance(have, bytes) else str(have)
-
-
-def _numbers(version: str) -> list[int]:
-    """A version in a form that compares. Text that is no version counts as this package's."""
-    return [int(n) for n in (version if re.fullmatch(r"\d+\.\d+\.\d+", version) else functions.version).split(".")]

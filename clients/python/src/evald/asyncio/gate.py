@@ -4,11 +4,11 @@ from collections.abc import Callable
 from typing import Any
 
 from evald._log import Log
-from evald.asyncio._guard import Guard, OverloadedError, is_outage
+from evald.asyncio._guard import Guard, OverloadedError, is_outage, refuses_writes
 from evald.asyncio._tasks import check_limiter
 from evald.asyncio.limiter import Limiter
 from evald.http import client_key, headers
-from evald.values import Time
+from evald.values import Decision, Time
 
 
 class Gate:
@@ -48,7 +48,7 @@ class Gate:
             return 200, {}
         cost = self._cost(request)
         try:
-            decision = await self._guard.run(lambda: self._limiter.take(id, cost), id, lambda: self._limiter.take(id, 0))
+            decision = await self._guard.run(lambda: self._take(id, cost), id, lambda: self._take(id, 0))
         except OverloadedError:
             return 503, {}
         except Exception as error:
@@ -56,6 +56,14 @@ class Gate:
                 raise
             return 503 if self._on_error(error, request) is False else 200, {}
         return 200 if decision.allowed else 429, headers(decision)
+
+    async def _take(self, id: str, cost: int) -> Decision:
+        try:
+            return await self._limiter.take(id, cost)
+        except Exception as error:
+            if not refuses_writes(error):
+                raise
+            return await self._limiter._count_locally(id, cost, error)
 
     def _client(self, request: Any) -> str | None:
         address = self.address(request)

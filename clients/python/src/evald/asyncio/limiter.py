@@ -4,7 +4,7 @@ import math
 from typing import TYPE_CHECKING
 
 from evald._keys import namespace, tagged
-from evald._limits import validate
+from evald._limits import describe, validate
 from evald._log import Log
 from evald.values import Decision, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
 
@@ -15,15 +15,13 @@ if TYPE_CHECKING:
 class Limiter:
     """Checks one limit for any number of callers, each named by an id: a user, an address, a route."""
 
-    def __init__(
-        self, functions: functions.AsyncRatelimit, limit: Limit, *, name: str | None = None, log: Log | None = None
-    ) -> None:
-        algorithm = validate(limit)
+    def __init__(self, functions: functions.AsyncRatelimit, limit: Limit, *, name: str, log: Log | None = None) -> None:
+        self._algorithm = validate(limit)
         self._log, self._label = log or Log(), namespace("rl", name)
         self._functions = functions
         self._limit = limit
         # The algorithms store different types, so each has its own key.
-        self._base = f"{self._label}:{algorithm}" if name else "rl"
+        self._base = "rl" if self._label == "rl" else f"{self._label}:{self._algorithm}"
 
     async def take(self, id: str, cost: int = 1) -> Decision:
         """Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks."""
@@ -49,6 +47,21 @@ class Limiter:
             r = await f.rl_gcra(key=key, max_burst=rule.burst - 1, count=rule.count, period=ms(rule.period), cost=cost)
         retry_after = 0 if not r.limited else math.inf if r.retry_after < 0 else r.retry_after
         return Decision(not r.limited, r.limit, r.remaining, retry_after, r.reset_after)
+
+    async def _count_locally(self, id: str, cost: int, refusal: Exception) -> Decision:
+        """Decides on a request that the server has refused to count."""
+        if int(cost) < 0:
+            raise ValueError(f"the cost {cost} is negative")
+        self._log.watchdog.progress()
+        message = f"the rate limit {self._label} cannot write to the server, so this process counts its own requests"
+        self._log.failure(message, refusal)
+        key, ((a, b, c), units, window) = tagged(self._base, id), describe(self._limit)
+        try:
+            r = await self._functions.rl_peek(key=key, algorithm=self._algorithm, a=a, b=b, c=c)
+            stored = Decision(True, units, r.remaining, 0, r.reset_after)
+        except Exception:  # a full Redis also refuses to load the library
+            stored = Decision(True, units, units, 0, 0)
+        return self._log.local_counts.take(key, stored, window, int(cost))
 
     async def reset(self, id: str) -> None:
         """Forgets what an id has used."""

@@ -31,7 +31,7 @@ class Sessions:
         max: int,
         policy: Policy,
         *,
-        name: str | None = None,
+        name: str,
     ) -> None:
         self._base = namespace("sess", name)
         self._functions = functions
