@@ -3140,6 +3140,8 @@ export class Cache {
     lease: number;
     /** with stats: count a random 1 in N calls, with weight N; 1 to 1000000; default 1 */
     sample?: number;
+    /** ms: serve a value for at most this long after its ttl, 0 = never; without it, for as long as cache_fill said */
+    stale?: number;
   }): Promise<{
     /** stale: expired but usable; wait: another caller is loading it; negative: cached as absent */
     state: 'hit' | 'stale' | 'miss' | 'wait' | 'negative';
@@ -3152,7 +3154,7 @@ export class Cache {
     /** of the entry */
     version: number;
   }> {
-    const reply = await this.call('cache_get_or_lease', [text(o.entry), ...upTo([['stats', o.stats]])], [text(o.owner), durationText(o.lease), ...upTo([['sample', o.sample, '1']])], false, true);
+    const reply = await this.call('cache_get_or_lease', [text(o.entry), ...upTo([['stats', o.stats]])], [text(o.owner), durationText(o.lease), ...upTo([['sample', o.sample, '1'], ['stale', o.stale == null ? undefined : durationText(o.stale)]])], false, true);
     const r = new Reader(reply);
     return {
       state: r.text() as 'hit' | 'stale' | 'miss' | 'wait' | 'negative',
@@ -3173,6 +3175,8 @@ export class Cache {
     beta: number;
     /** above 0, up to 1: used in place of a random number */
     random?: number;
+    /** ms: as in cache_get_or_lease */
+    stale?: number;
   }): Promise<{
     /** the value */
     value: string | null;
@@ -3183,7 +3187,7 @@ export class Cache {
     /** of the entry */
     version: number;
   }> {
-    const reply = await this.call('cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)]])], true, true);
+    const reply = await this.call('cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)], ['stale', o.stale == null ? undefined : durationText(o.stale)]])], true, true);
     const r = new Reader(reply);
     return {
       value: r.nil() ? null : r.text(),
@@ -3195,7 +3199,7 @@ export class Cache {
 
   /** Yields the reply of cacheGetXfetch, and again whenever it changes. It needs evald. An error ends the watch. */
   watchCacheGetXfetch(o: globalThis.Parameters<Cache['cacheGetXfetch']>[0], options: watchOptions = {}) {
-    return watching(this.call, 'cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)]])], options,
+    return watching(this.call, 'cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)], ['stale', o.stale == null ? undefined : durationText(o.stale)]])], options,
       (call) => new Cache(call).cacheGetXfetch(o));
   }
 
@@ -3257,6 +3261,8 @@ export class Cache {
     owner: string;
     /** ms: time the caller may take to fill */
     lease: number;
+    /** ms: as in cache_get_or_lease */
+    stale?: number;
   }): Promise<{
     entries: {
       /** as in cache_get_or_lease */
@@ -3271,7 +3277,7 @@ export class Cache {
       version: number;
     }[];
   }> {
-    const reply = await this.call('cache_mget_or_lease', [...o.entries.map(text)], [text(o.owner), durationText(o.lease)], false, true);
+    const reply = await this.call('cache_mget_or_lease', [...o.entries.map(text)], [text(o.owner), durationText(o.lease), ...upTo([['stale', o.stale == null ? undefined : durationText(o.stale)]])], false, true);
     const r = new Reader(reply);
     return {
       entries: r.all((r) => ({ state: r.text() as 'hit' | 'stale' | 'miss' | 'wait' | 'negative', value: r.nil() ? null : r.text(), lease: r.bool(), wait: r.integer(), version: r.integer() })),
@@ -9747,6 +9753,7 @@ end
 
 -- A cache entry is a hash: v value, g version, f fresh until (ms), n negative (1: "there is no such thing" is cached),
 -- o owner of the lease, l lease until (ms), w who filled it last, d how long the value took to make (ms).
+-- A lease prolongs the key but not its value, so s keeps the key's earlier expiry (ms). A soft invalidation sets f to 0, and keeps it in u.
 -- A version is a time in us or more, so that it never comes again, even after the entry was gone.
 
 local function next_version(g, now_us)
@@ -9758,25 +9765,34 @@ local function read_lease(entry)
   return redis.call('HMGET', entry, 'v', 'g', 'f', 'n', 'o', 'l')
 end
 
+-- may_serve tells whether a value that was fresh until then may still be served. stale is the reader's bound, if it has one.
+local function may_serve(entry, fresh, stale, now)
+  local e = redis.call('HMGET', entry, 's', 'u')
+  local expires, ttl_ends = tonumber(e[1]) or now, fresh > 0 and fresh or tonumber(e[2]) or 0
+  return now <= expires and (not stale or now < ttl_ends + stale)
+end
+
 -- open_lease opens an entry, read as e, for owner and takes the lease if a value is due and nobody has it.
 -- Returns {state, value, lease (1 or 0), wait (ms), version}.
-local function open_lease(entry, e, owner, lease, now)
+local function open_lease(entry, e, owner, lease, stale, now)
   local value, version, fresh = e[1], tonumber(e[2]) or 0, tonumber(e[3]) or 0
   local known = value or e[4] == '1'
   if known and now < fresh then
     return {value and 'hit' or 'negative', value, 0, 0, version}
   end
+  local usable = known and may_serve(entry, fresh, stale, now)
   local until_ms = tonumber(e[6]) or 0
   local free = not e[5] or until_ms <= now
   if free or e[5] == owner then
     if free then
       until_ms = now + lease
       redis.call('HSET', entry, 'o', owner, 'l', int(until_ms))
+      if known then redis.call('HSETNX', entry, 's', int(redis.call('PEXPIRETIME', entry))) end
       outlive(entry, until_ms)
     end
-    return {known and 'stale' or 'miss', value, 1, 0, version}
+    return {usable and 'stale' or 'miss', usable and value, 1, 0, version}
   end
-  if known then
+  if usable then
     return {'stale', value, 0, until_ms - now, version}
   end
   return {'wait', false, 0, until_ms - now, version}
@@ -9795,9 +9811,9 @@ local function fill(entry, e, owner, value, ttl, stale, negative, delta, now_us)
   local version, fresh = next_version(e[2], now_us), math.floor(now_us / 1000) + ttl
   redis.call('HSET', entry, 'g', int(version), 'f', int(fresh), 'n', negative, 'w', owner, 'd', int(delta), 'v', value)
   if negative == 1 then
-    redis.call('HDEL', entry, 'o', 'l', 'v')
+    redis.call('HDEL', entry, 'o', 'l', 's', 'u', 'v')
   else
-    redis.call('HDEL', entry, 'o', 'l')
+    redis.call('HDEL', entry, 'o', 'l', 's', 'u')
   end
   redis.call('PEXPIREAT', entry, int(fresh + stale))
   return {1, version}
@@ -9952,7 +9968,7 @@ end
 local now = now_us()
 local version = next_version(current, now)
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(math.floor(now / 1000) + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}
 end),
@@ -10003,12 +10019,13 @@ end),
 -- @arg owner (string) a random token that identifies this load
 -- @arg lease (ms) time the caller may take to fill
 -- @arg [sample=1] (count) with stats: count a random 1 in N calls, with weight N; 1 to 1000000
+-- @arg [stale] (ms) serve a value for at most this long after its ttl, 0 = never; without it, for as long as cache_fill said
 -- @reply state (hit|stale|miss|wait|negative) stale: expired but usable; wait: another caller is loading it; negative: cached as absent
 -- @reply [value] (string) the value, with hit and stale
 -- @reply lease (bool) true: load the value and call cache_fill
 -- @reply wait (ms) until the current lease expires, 0 = no lease
 -- @reply version (integer) of the entry
--- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times. A stale applies at once.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -10018,19 +10035,20 @@ redis.register_function{
   description = "Read an entry. If it is missing or stale, grant one caller a lease to load it, which prevents a cache stampede.",
   flags = {},
   callback = part('cache_get_or_lease', function(KEYS, ARGV)
-if #KEYS < 1 or #KEYS > 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_or_lease numkeys entry [stats] owner lease [sample]') end
+if #KEYS < 1 or #KEYS > 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_or_lease numkeys entry [stats] owner lease [sample] [stale]') end
 
 local entry, stats, owner = KEYS[1], KEYS[2], ARGV[1]
 local lease, sample = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3] or 1, 1, 1000000)
+local stale = ARGV[4] and whole(ARGV[4], 0, MAX_MS)
 local bad = needs_text(owner, 'owner') or needs_ms(lease, 'lease')
-  or needs(sample, 'sample must be a whole number from 1 to 1000000')
+  or needs(sample, 'sample must be a whole number from 1 to 1000000') or ARGV[4] and needs_stale(stale)
 if bad then return bad end
 
 if not stats then
-  return open_lease(entry, read_lease(entry), owner, lease, now_ms())
+  return open_lease(entry, read_lease(entry), owner, lease, stale, now_ms())
 end
 redis.call('HLEN', stats) -- fails on a key of another type, before anything is written
-local reply = open_lease(entry, read_lease(entry), owner, lease, now_ms())
+local reply = open_lease(entry, read_lease(entry), owner, lease, stale, now_ms())
 if sample == 1 or math.random(sample) == 1 then
   redis.call('HINCRBY', stats, reply[1], int(sample))
   redis.call('PEXPIRE', stats, 604800000)
@@ -10044,11 +10062,12 @@ end),
 -- @key entry (hash) the entry
 -- @arg beta (number) usually 1; higher values refresh earlier, and 0 disables early refresh
 -- @arg [random] (number) above 0, up to 1: used in place of a random number
+-- @arg [stale] (ms) as in cache_get_or_lease
 -- @reply [value] (string) the value
 -- @reply fresh (ms) until it is stale, 0 = stale or missing
 -- @reply refresh (bool) true: the caller should reload the value
 -- @reply version (integer) of the entry
--- @change A new beta applies at once: it is not stored.
+-- @change A new beta or stale applies at once: they are not stored.
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0
@@ -10058,18 +10077,19 @@ redis.register_function{
   description = "Read an entry, with probabilistic early refresh (XFetch).",
   flags = {'no-writes'},
   callback = part('cache_get_xfetch', function(KEYS, ARGV)
-if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_xfetch 1 entry beta [random]') end
+if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_xfetch 1 entry beta [random] [stale]') end
 
-local beta, random = tonumber(ARGV[1]), tonumber(ARGV[2])
+local beta, random, stale = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[3] and whole(ARGV[3], 0, MAX_MS)
 local bad = needs(beta and beta >= 0 and beta <= 1000, 'beta must be a number from 0 to 1000')
   or needs(not ARGV[2] or (random and random > 0 and random <= 1), 'random must be a number above 0 and up to 1')
+  or ARGV[3] and needs_stale(stale)
 if bad then return bad end
 
 local e = redis.call('HMGET', KEYS[1], 'v', 'g', 'f', 'd', 'n')
 local now, fresh = now_ms(), tonumber(e[3]) or 0
 local left = math.max(0, fresh - now)
 if left == 0 or not (e[1] or e[5] == '1') then
-  return {e[1], 0, 1, tonumber(e[2]) or 0}
+  return {e[1] and may_serve(KEYS[1], fresh, stale, now) and e[1], 0, 1, tonumber(e[2]) or 0}
 end
 local early = -(tonumber(e[4]) or 0) * beta * math.log(random or 1 - math.random())
 return {e[1], left, now + early >= fresh and 1 or 0, tonumber(e[2]) or 0}
@@ -10100,7 +10120,7 @@ local bad = needs(mode == 'hard' or mode == 'soft', 'mode must be hard or soft')
 if bad then return bad end
 
 local entry = KEYS[1]
-local g = redis.call('HGET', entry, 'g')
+local g, fresh = unpack(redis.call('HMGET', entry, 'g', 'f'))
 if not g and redis.call('EXISTS', entry) == 0 then
   return 0
 end
@@ -10109,6 +10129,7 @@ if mode == 'hard' then
   redis.call('HDEL', entry, 'v', 'n', 'o', 'l', 'w', 'd')
   redis.call('PEXPIRE', entry, int(grace))
 else
+  if fresh and fresh ~= '0' then redis.call('HSET', entry, 'u', fresh) end
   redis.call('HDEL', entry, 'o', 'l', 'w')
 end
 return 1
@@ -10164,12 +10185,13 @@ end),
 -- @key entries... (hash) 1 to 1000 entries
 -- @arg owner (string) a random token that identifies this load
 -- @arg lease (ms) time the caller may take to fill
+-- @arg [stale] (ms) as in cache_get_or_lease
 -- @reply entries[].state (hit|stale|miss|wait|negative) as in cache_get_or_lease
 -- @reply entries[].[value] (string) the value, with hit and stale
 -- @reply entries[].lease (bool) true: load the value and call cache_mfill
 -- @reply entries[].wait (ms) until the current lease expires, 0 = no lease
 -- @reply entries[].version (integer) of the entry
--- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times. A stale applies at once.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
@@ -10179,10 +10201,11 @@ redis.register_function{
   description = "Read several entries like cache_get_or_lease, with a separate lease for each.",
   flags = {},
   callback = part('cache_mget_or_lease', function(KEYS, ARGV)
-if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_mget_or_lease numkeys entries... owner lease') end
+if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_mget_or_lease numkeys entries... owner lease [stale]') end
 
-local owner, lease = ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local owner, lease, stale = ARGV[1], whole(ARGV[2], 1, MAX_MS), ARGV[3] and whole(ARGV[3], 0, MAX_MS)
 local bad = needs_keys(KEYS, 1, MAX_BATCH, '1 to 1000 entries') or needs_text(owner, 'owner') or needs_ms(lease, 'lease')
+  or ARGV[3] and needs_stale(stale)
 if bad then return bad end
 
 local entries = {}
@@ -10191,7 +10214,7 @@ for i = 1, #KEYS do -- all, before anything is written
 end
 local now, reply = now_ms(), {}
 for i = 1, #KEYS do
-  local entry = open_lease(KEYS[i], entries[i], owner, lease, now)
+  local entry = open_lease(KEYS[i], entries[i], owner, lease, stale, now)
   for at = 1, 5 do
     reply[5 * (i - 1) + at] = entry[at]
   end
@@ -10267,7 +10290,7 @@ if version <= current then
   return {version == current and 1 or 0, current}
 end
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(now_ms() + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}
 end),

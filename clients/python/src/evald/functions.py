@@ -2709,17 +2709,17 @@ class Cache:
         """Store a loaded value if the caller still holds the lease; an invalidation revokes the lease."""
         return _read_cache_fill(self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None) -> CacheGetOrLease:
+    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None, stale: float | timedelta | None = None) -> CacheGetOrLease:
         """Read an entry. If it is missing or stale, grant one caller a lease to load it, which prevents a cache stampede."""
-        return _read_cache_get_or_lease(self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
+        return _read_cache_get_or_lease(self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"), ("stale", _duration(stale, 1000), None))], False))
 
-    def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
+    def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None, stale: float | timedelta | None = None) -> CacheGetXfetch:
         """Read an entry, with probabilistic early refresh (XFetch)."""
-        return _read_cache_get_xfetch(self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
+        return _read_cache_get_xfetch(self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None), ("stale", _duration(stale, 1000), None))], True))
 
-    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> _Generator[CacheGetXfetch, None, None]:
+    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None, stale: float | timedelta | None = None) -> _Generator[CacheGetXfetch, None, None]:
         """Yields the reply of cache_get_xfetch, and again whenever it changes. It needs evald. An error ends the watch."""
-        return _watch(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
+        return _watch(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None), ("stale", _duration(stale, 1000), None))])
 
     def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: float | timedelta) -> bool:
         """Invalidate an entry and revoke its lease, so that a load in progress cannot store an outdated value.
@@ -2731,9 +2731,9 @@ class Cache:
         """Store several loaded values, skipping each entry whose lease the caller has lost."""
         return _read_cache_mfill(self._call("cache_mfill", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(_text(v) for row in _rows(values, 2) for v in [row[0], row[1]])], False))
 
-    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> CacheMgetOrLease:
+    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta, stale: float | timedelta | None = None) -> CacheMgetOrLease:
         """Read several entries like cache_get_or_lease, with a separate lease for each."""
-        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
+        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("stale", _duration(stale, 1000), None))], False))
 
     def cache_renew(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> int:
         """Extend the leases of a load that is still running, so that no other caller starts the same load.
@@ -2814,14 +2814,14 @@ class AsyncCache:
     async def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: float | timedelta, stale: float | timedelta, negative: bool, delta: float | timedelta) -> CacheFill:
         return _read_cache_fill(await self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None) -> CacheGetOrLease:
-        return _read_cache_get_or_lease(await self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
+    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None, stale: float | timedelta | None = None) -> CacheGetOrLease:
+        return _read_cache_get_or_lease(await self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"), ("stale", _duration(stale, 1000), None))], False))
 
-    async def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
-        return _read_cache_get_xfetch(await self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
+    async def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None, stale: float | timedelta | None = None) -> CacheGetXfetch:
+        return _read_cache_get_xfetch(await self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None), ("stale", _duration(stale, 1000), None))], True))
 
-    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> _AsyncGenerator[CacheGetXfetch, None]:
-        return _watch_async(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
+    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None, stale: float | timedelta | None = None) -> _AsyncGenerator[CacheGetXfetch, None]:
+        return _watch_async(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None), ("stale", _duration(stale, 1000), None))])
 
     async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: float | timedelta) -> bool:
         return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
@@ -2829,8 +2829,8 @@ class AsyncCache:
     async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: float | timedelta, stale: float | timedelta, delta: float | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
         return _read_cache_mfill(await self._call("cache_mfill", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(_text(v) for row in _rows(values, 2) for v in [row[0], row[1]])], False))
 
-    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> CacheMgetOrLease:
-        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
+    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta, stale: float | timedelta | None = None) -> CacheMgetOrLease:
+        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("stale", _duration(stale, 1000), None))], False))
 
     async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> int:
         return _read_cache_renew(await self._call("cache_renew", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
@@ -8854,6 +8854,7 @@ end
 
 -- A cache entry is a hash: v value, g version, f fresh until (ms), n negative (1: \"there is no such thing\" is cached),
 -- o owner of the lease, l lease until (ms), w who filled it last, d how long the value took to make (ms).
+-- A lease prolongs the key but not its value, so s keeps the key's earlier expiry (ms). A soft invalidation sets f to 0, and keeps it in u.
 -- A version is a time in us or more, so that it never comes again, even after the entry was gone.
 
 local function next_version(g, now_us)
@@ -8865,25 +8866,34 @@ local function read_lease(entry)
   return redis.call('HMGET', entry, 'v', 'g', 'f', 'n', 'o', 'l')
 end
 
+-- may_serve tells whether a value that was fresh until then may still be served. stale is the reader's bound, if it has one.
+local function may_serve(entry, fresh, stale, now)
+  local e = redis.call('HMGET', entry, 's', 'u')
+  local expires, ttl_ends = tonumber(e[1]) or now, fresh > 0 and fresh or tonumber(e[2]) or 0
+  return now <= expires and (not stale or now < ttl_ends + stale)
+end
+
 -- open_lease opens an entry, read as e, for owner and takes the lease if a value is due and nobody has it.
 -- Returns {state, value, lease (1 or 0), wait (ms), version}.
-local function open_lease(entry, e, owner, lease, now)
+local function open_lease(entry, e, owner, lease, stale, now)
   local value, version, fresh = e[1], tonumber(e[2]) or 0, tonumber(e[3]) or 0
   local known = value or e[4] == '1'
   if known and now < fresh then
     return {value and 'hit' or 'negative', value, 0, 0, version}
   end
+  local usable = known and may_serve(entry, fresh, stale, now)
   local until_ms = tonumber(e[6]) or 0
   local free = not e[5] or until_ms <= now
   if free or e[5] == owner then
     if free then
       until_ms = now + lease
       redis.call('HSET', entry, 'o', owner, 'l', int(until_ms))
+      if known then redis.call('HSETNX', entry, 's', int(redis.call('PEXPIRETIME', entry))) end
       outlive(entry, until_ms)
     end
-    return {known and 'stale' or 'miss', value, 1, 0, version}
+    return {usable and 'stale' or 'miss', usable and value, 1, 0, version}
   end
-  if known then
+  if usable then
     return {'stale', value, 0, until_ms - now, version}
   end
   return {'wait', false, 0, until_ms - now, version}
@@ -8902,9 +8912,9 @@ local function fill(entry, e, owner, value, ttl, stale, negative, delta, now_us)
   local version, fresh = next_version(e[2], now_us), math.floor(now_us / 1000) + ttl
   redis.call('HSET', entry, 'g', int(version), 'f', int(fresh), 'n', negative, 'w', owner, 'd', int(delta), 'v', value)
   if negative == 1 then
-    redis.call('HDEL', entry, 'o', 'l', 'v')
+    redis.call('HDEL', entry, 'o', 'l', 's', 'u', 'v')
   else
-    redis.call('HDEL', entry, 'o', 'l')
+    redis.call('HDEL', entry, 'o', 'l', 's', 'u')
   end
   redis.call('PEXPIREAT', entry, int(fresh + stale))
   return {1, version}
@@ -9059,7 +9069,7 @@ end
 local now = now_us()
 local version = next_version(current, now)
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(math.floor(now / 1000) + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}
 end),
@@ -9110,12 +9120,13 @@ end),
 -- @arg owner (string) a random token that identifies this load
 -- @arg lease (ms) time the caller may take to fill
 -- @arg [sample=1] (count) with stats: count a random 1 in N calls, with weight N; 1 to 1000000
+-- @arg [stale] (ms) serve a value for at most this long after its ttl, 0 = never; without it, for as long as cache_fill said
 -- @reply state (hit|stale|miss|wait|negative) stale: expired but usable; wait: another caller is loading it; negative: cached as absent
 -- @reply [value] (string) the value, with hit and stale
 -- @reply lease (bool) true: load the value and call cache_fill
 -- @reply wait (ms) until the current lease expires, 0 = no lease
 -- @reply version (integer) of the entry
--- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times. A stale applies at once.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9125,19 +9136,20 @@ redis.register_function{
   description = \"Read an entry. If it is missing or stale, grant one caller a lease to load it, which prevents a cache stampede.\",
   flags = {},
   callback = part('cache_get_or_lease', function(KEYS, ARGV)
-if #KEYS < 1 or #KEYS > 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_or_lease numkeys entry [stats] owner lease [sample]') end
+if #KEYS < 1 or #KEYS > 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_or_lease numkeys entry [stats] owner lease [sample] [stale]') end
 
 local entry, stats, owner = KEYS[1], KEYS[2], ARGV[1]
 local lease, sample = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3] or 1, 1, 1000000)
+local stale = ARGV[4] and whole(ARGV[4], 0, MAX_MS)
 local bad = needs_text(owner, 'owner') or needs_ms(lease, 'lease')
-  or needs(sample, 'sample must be a whole number from 1 to 1000000')
+  or needs(sample, 'sample must be a whole number from 1 to 1000000') or ARGV[4] and needs_stale(stale)
 if bad then return bad end
 
 if not stats then
-  return open_lease(entry, read_lease(entry), owner, lease, now_ms())
+  return open_lease(entry, read_lease(entry), owner, lease, stale, now_ms())
 end
 redis.call('HLEN', stats) -- fails on a key of another type, before anything is written
-local reply = open_lease(entry, read_lease(entry), owner, lease, now_ms())
+local reply = open_lease(entry, read_lease(entry), owner, lease, stale, now_ms())
 if sample == 1 or math.random(sample) == 1 then
   redis.call('HINCRBY', stats, reply[1], int(sample))
   redis.call('PEXPIRE', stats, 604800000)
@@ -9151,11 +9163,12 @@ end),
 -- @key entry (hash) the entry
 -- @arg beta (number) usually 1; higher values refresh earlier, and 0 disables early refresh
 -- @arg [random] (number) above 0, up to 1: used in place of a random number
+-- @arg [stale] (ms) as in cache_get_or_lease
 -- @reply [value] (string) the value
 -- @reply fresh (ms) until it is stale, 0 = stale or missing
 -- @reply refresh (bool) true: the caller should reload the value
 -- @reply version (integer) of the entry
--- @change A new beta applies at once: it is not stored.
+-- @change A new beta or stale applies at once: they are not stored.
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0
@@ -9165,18 +9178,19 @@ redis.register_function{
   description = \"Read an entry, with probabilistic early refresh (XFetch).\",
   flags = {'no-writes'},
   callback = part('cache_get_xfetch', function(KEYS, ARGV)
-if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_xfetch 1 entry beta [random]') end
+if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_get_xfetch 1 entry beta [random] [stale]') end
 
-local beta, random = tonumber(ARGV[1]), tonumber(ARGV[2])
+local beta, random, stale = tonumber(ARGV[1]), tonumber(ARGV[2]), ARGV[3] and whole(ARGV[3], 0, MAX_MS)
 local bad = needs(beta and beta >= 0 and beta <= 1000, 'beta must be a number from 0 to 1000')
   or needs(not ARGV[2] or (random and random > 0 and random <= 1), 'random must be a number above 0 and up to 1')
+  or ARGV[3] and needs_stale(stale)
 if bad then return bad end
 
 local e = redis.call('HMGET', KEYS[1], 'v', 'g', 'f', 'd', 'n')
 local now, fresh = now_ms(), tonumber(e[3]) or 0
 local left = math.max(0, fresh - now)
 if left == 0 or not (e[1] or e[5] == '1') then
-  return {e[1], 0, 1, tonumber(e[2]) or 0}
+  return {e[1] and may_serve(KEYS[1], fresh, stale, now) and e[1], 0, 1, tonumber(e[2]) or 0}
 end
 local early = -(tonumber(e[4]) or 0) * beta * math.log(random or 1 - math.random())
 return {e[1], left, now + early >= fresh and 1 or 0, tonumber(e[2]) or 0}
@@ -9207,7 +9221,7 @@ local bad = needs(mode == 'hard' or mode == 'soft', 'mode must be hard or soft')
 if bad then return bad end
 
 local entry = KEYS[1]
-local g = redis.call('HGET', entry, 'g')
+local g, fresh = unpack(redis.call('HMGET', entry, 'g', 'f'))
 if not g and redis.call('EXISTS', entry) == 0 then
   return 0
 end
@@ -9216,6 +9230,7 @@ if mode == 'hard' then
   redis.call('HDEL', entry, 'v', 'n', 'o', 'l', 'w', 'd')
   redis.call('PEXPIRE', entry, int(grace))
 else
+  if fresh and fresh ~= '0' then redis.call('HSET', entry, 'u', fresh) end
   redis.call('HDEL', entry, 'o', 'l', 'w')
 end
 return 1
@@ -9271,12 +9286,13 @@ end),
 -- @key entries... (hash) 1 to 1000 entries
 -- @arg owner (string) a random token that identifies this load
 -- @arg lease (ms) time the caller may take to fill
+-- @arg [stale] (ms) as in cache_get_or_lease
 -- @reply entries[].state (hit|stale|miss|wait|negative) as in cache_get_or_lease
 -- @reply entries[].[value] (string) the value, with hit and stale
 -- @reply entries[].lease (bool) true: load the value and call cache_mfill
 -- @reply entries[].wait (ms) until the current lease expires, 0 = no lease
 -- @reply entries[].version (integer) of the entry
--- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times. A stale applies at once.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
@@ -9286,10 +9302,11 @@ redis.register_function{
   description = \"Read several entries like cache_get_or_lease, with a separate lease for each.\",
   flags = {},
   callback = part('cache_mget_or_lease', function(KEYS, ARGV)
-if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_mget_or_lease numkeys entries... owner lease') end
+if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_mget_or_lease numkeys entries... owner lease [stale]') end
 
-local owner, lease = ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local owner, lease, stale = ARGV[1], whole(ARGV[2], 1, MAX_MS), ARGV[3] and whole(ARGV[3], 0, MAX_MS)
 local bad = needs_keys(KEYS, 1, MAX_BATCH, '1 to 1000 entries') or needs_text(owner, 'owner') or needs_ms(lease, 'lease')
+  or ARGV[3] and needs_stale(stale)
 if bad then return bad end
 
 local entries = {}
@@ -9298,7 +9315,7 @@ for i = 1, #KEYS do -- all, before anything is written
 end
 local now, reply = now_ms(), {}
 for i = 1, #KEYS do
-  local entry = open_lease(KEYS[i], entries[i], owner, lease, now)
+  local entry = open_lease(KEYS[i], entries[i], owner, lease, stale, now)
   for at = 1, 5 do
     reply[5 * (i - 1) + at] = entry[at]
   end
@@ -9374,7 +9391,7 @@ if version <= current then
   return {version == current and 1 or 0, current}
 end
 redis.call('HSET', entry, 'v', value, 'g', int(version), 'f', int(now_ms() + ttl), 'n', 0)
-redis.call('HDEL', entry, 'o', 'l', 'w')
+redis.call('HDEL', entry, 'o', 'l', 'w', 's', 'u')
 redis.call('PEXPIRE', entry, int(ttl))
 return {1, version}
 end),
