@@ -17,7 +17,7 @@ INTERVAL = 10.0
 
 
 class Log:
-    """The warnings of one Evald, the watchdog that finds its outages, and the requests that its server could not count."""
+    """The warnings of one Evald, the watchdog that finds its outages, and its local rate limit counts."""
 
     def __init__(self, client: object = None) -> None:
         self.watchdog = Watchdog()
