@@ -38,6 +38,21 @@ func TestRecipesOnRedis(t *testing.T) {
 	wantEvald(t, "\n8 passed in", "test", "--redis", addr, "../../scripts/recipes")
 }
 
+func TestOwnLibraryWithABundledNameOnRedis(t *testing.T) {
+	testtier.Slow(t)
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"cache.lua": "#!lua name=cache\nredis.register_function('mine', function() return 7 end)\n",
+		"cache_test.lua": "test('both work', function()\n  expect(redis.fcall('mine', {}, {})).equals(7)\n" +
+			"  expect(redis.fcall('cache_abandon', {'k'}, {'me'})).equals(0)\nend)\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantEvald(t, "1 passed in", "test", "--redis", redistest.Start(t), dir)
+}
+
 // TestBringYourScripts saves the Lua blocks of docs/start/bring-your-scripts.md, and runs its shell blocks.
 func TestBringYourScripts(t *testing.T) {
 	testtier.Slow(t)
