@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ func (m LimitHTTP) Handler(next http.Handler) http.Handler {
 	m.warnIfShared()
 	guard := m.Limiter.c.newGuard("the rate limit "+m.Limiter.base+" cannot be checked", m.Timeout)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		id, cost := ClientKey(r.RemoteAddr), int64(1)
+		id, cost := ClientKey(cmp.Or(r.RemoteAddr, "unknown")), int64(1)
 		if m.Key != nil {
 			id = m.Key(r)
 		}

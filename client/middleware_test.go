@@ -46,6 +46,18 @@ func TestGuardStopsWaitingAndRecovers(t *testing.T) {
 	})
 }
 
+func TestLimitHTTPCountsRequestsWithoutAnAddress(t *testing.T) {
+	m := LimitHTTP{Limiter: NewNamedLimiter(dial(t, Options{}), name()), Limit: FixedWindow{Limit: 1, Window: time.Hour}, Timeout: time.Minute}
+	served := 0
+	h := m.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }))
+	for range 2 {
+		h.ServeHTTP(httptest.NewRecorder(), &http.Request{})
+	}
+	if served != 1 {
+		t.Errorf("%d requests were served, want 1", served)
+	}
+}
+
 func TestLimitHTTPCountsCancelledRequests(t *testing.T) {
 	m := LimitHTTP{Limiter: NewNamedLimiter(dial(t, Options{}), name()), Limit: FixedWindow{Limit: 1, Window: time.Hour}, Timeout: time.Minute}
 	served := 0

@@ -39,6 +39,12 @@ def test_flask(url, user):
     assert [said(browser.get("/")), said(browser.get("/"))] == [(200, "0", None), (429, "0", "3600")]
 
 
+@pytest.mark.parametrize("environ", [{}, {"REMOTE_ADDR": ""}])
+def test_requests_without_an_address_share_a_limit(url, user, environ):
+    gate = evald.wsgi.RateLimit(None, Evald(redis.Redis.from_url(url)).limiter(LIMIT, name=user), timeout=60_000)
+    assert [gate.decide(environ)[0] for _ in range(2)] == [200, 429]
+
+
 def test_fastapi(url, user):
     fastapi = pytest.importorskip("fastapi")
     testclient = pytest.importorskip("fastapi.testclient")

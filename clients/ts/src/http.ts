@@ -65,11 +65,11 @@ function gate<Request extends { ip?: string | undefined }>(limiter: Limiter, o: 
   const { log = new Log(), label = 'rl' } = limiter; // a stand-in has neither
   const guard = new Guard(log, `the rate limit ${label} cannot be checked`, o.timeout);
   const address = (request: Request) => {
-    if (request.ip !== undefined) return clientKey(request.ip);
+    if (request.ip) return clientKey(request.ip);
     // A closed socket has no address, and a caller must not escape the limit by hanging up.
     if ((request as { socket?: { destroyed?: boolean } }).socket?.destroyed) return 'closed';
-    log.failure('requests pass without a rate limit', 'they have no address; trust your proxy or pass a key');
-    return undefined;
+    log.failure('requests share one rate limit', 'they have no address; trust your proxy or pass a key');
+    return 'unknown';
   };
   const take = async (id: string, cost: number) => {
     try {

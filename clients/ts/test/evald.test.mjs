@@ -195,6 +195,12 @@ describe('web servers', () => {
     await app.close();
   });
 
+  it('gives requests without an address one limit', async () => {
+    const hook = fastifyRateLimit(evald.limiter({ name: name(), count: 1, period: 3_600_000 }), { timeout: 60_000 });
+    const reply = { headers() {}, code: (status) => ({ send: () => status }) };
+    assert.deepEqual([await hook({}, reply), await hook({}, reply)], [undefined, 429]);
+  });
+
   it('lets requests pass when the limit cannot be asked, unless told otherwise', async () => {
     const broken = { take: async () => { throw new Error('no server'); } };
     const status = async (options) => {

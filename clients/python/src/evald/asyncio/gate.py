@@ -67,7 +67,7 @@ class Gate:
 
     def _client(self, request: Any) -> str | None:
         address = self.address(request)
-        if address is None:
-            self._log.failure("requests pass without a rate limit", "they have no address; pass a key")
-            return None
+        if not address:
+            self._log.failure("requests share one rate limit", "they have no address; pass a key")
+            return "unknown"
         return client_key(address)
