@@ -70,7 +70,8 @@ type evictPool struct {
 
 // Evict removes keys by the policy until the data takes at most limit bytes or max keys are gone. Each step
 // samples so many keys of every database. Evict returns the number of removed keys and whether the limit is
-// met. It gives up when no key qualifies. Protected keys never do.
+// met. It gives up when no key qualifies. Protected keys never do. A key that Keep claims is pinned
+// instead of removed, and counts as one of max and of the result.
 //
 // The caller surrounds it with a unit of its own: the removals are ordinary deletes with "evicted" events.
 func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int) (n int, ok bool) {
@@ -91,6 +92,11 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 			avoided++
 			continue
 		}
+		if ks.Keep != nil && ks.Keep(Victim{db, e}) {
+			db.changePin(entryKey(e), true)
+			n++
+			continue
+		}
 		if entryKind(e).big() {
 			gone += ks.objects.at(entryObject(e)).memory()
 		}
@@ -103,6 +109,30 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 		n++
 	}
 	return n, true
+}
+
+// A Victim is a key that eviction has chosen. Its methods note neither a read nor an access.
+type Victim struct {
+	db *DB
+	e  entry
+}
+
+// Key returns the name.
+func (v Victim) Key() []byte { return entryKey(v.e) }
+
+// Type returns the type of the value.
+func (v Victim) Type() Type { return entryKind(v.e).Type() }
+
+// Size returns about how many bytes the value takes.
+func (v Victim) Size() int { return (&value{db: v.db, e: v.e}).size() }
+
+// Hash opens a key of the victim's database for reading. The result is empty unless that is a hash.
+func (v Victim) Hash(key []byte) Hash {
+	e := v.db.dict.Find(key)
+	if e == nil || entryKind(e).Type() != TypeHash {
+		return Hash{}
+	}
+	return Hash{value{db: v.db, key: entryKey(e), e: e}}
 }
 
 // maxAvoided is how often Evict finds a key of a suspended unit before it gives up.

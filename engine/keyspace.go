@@ -48,6 +48,8 @@ type Keyspace struct {
 	OnTouchRow func(name []byte)
 	// OnChange, if set, is told what a unit has changed when it ends, and of named rows at once. It must not use the keyspace.
 	OnChange func(Dependency)
+	// Keep, if set, reports whether a key that is about to be evicted must be protected instead.
+	Keep func(Victim) bool
 
 	Limits Limits
 	Codecs ModuleCodecs

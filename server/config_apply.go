@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/account"
+	"github.com/evald/evald/server/internal/bundled"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -94,6 +95,7 @@ func (s *Server) configure() (err error) {
 	}
 	given := s.opts.read.Settings()
 	s.ks = engine.New(engine.Options{Databases: databases(given), Random: s.opts.Random})
+	s.ks.Keep = new(bundled.Recognizer).Irreplaceable
 	if s.config, err = s.opts.table(s.ks); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ const (
 	liveMinimum = 1 << 20 // bytes that they keep in any case
 	evictBatch  = 64
 	evictBudget = 500_000 // ns per command or turn, at the default of maxmemory-eviction-tenacity
+	scarceShare = 32      // while evictable keys are hard to find, writes may exceed maxmemory by one part in so many
 )
 
 // applyLimit puts maxmemory, its policy and the protected prefixes into effect.
@@ -87,16 +88,17 @@ func (m *memoryUse) timeExcess(now int64) {
 // evictTo is one round of eviction. It returns false if the memory exceeds limit and the round could not lower it.
 func (m *memoryUse) evictTo(limit int64) bool {
 	start := m.env.Nanotime()
-	fits, found := false, true
+	fits, found, scarce := false, true, false
 	least, futile := m.evictionProgress(), 0 // triggers may add as much as eviction frees
 	before, evicted := least, m.ks.Stats().Evicted
 	budget := evictBudget * int64(m.config.EvictionTenacity+1) / 11
 	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
 		found = !m.lettersStopEviction() && m.ownUnit(func() {
 			var n int
-			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory-m.live.Memory(),
-				removalBatch(m.ks, evictBatch))
+			batch := removalBatch(m.ks, evictBatch)
+			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory-m.live.Memory(), batch)
 			found = n > 0 || m.ks.EvictMissed()
+			scarce = scarce || n < batch && m.ks.EvictMissed()
 		}) && found
 		if m.ks.Watched {
 			m.triggers.TrimLetters()
@@ -107,7 +109,9 @@ func (m *memoryUse) evictTo(limit int64) bool {
 		}
 	}
 	m.latency.Record("eviction-cycle", m.env.Nanotime()-start)
-	m.stuck = !fits && (!found || m.evictionProgress() >= before && m.ks.Stats().Evicted > evicted && m.ks.Watched)
+	// Admitted writes would add evictable keys as fast as the search finds them, so protected data could grow without a limit.
+	outrun := scarce && m.used() > limit+limit/scarceShare
+	m.stuck = !fits && (!found || outrun || m.evictionProgress() >= before && m.ks.Stats().Evicted > evicted && m.ks.Watched)
 	return !m.stuck || m.ks.Frozen()
 }
 

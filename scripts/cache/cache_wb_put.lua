@@ -12,7 +12,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL cache_wb_put 2 wb:{users} wb:{users}:dirty 7 Ann 1000
--- include: shared/args.lua shared/clock.lua
+-- include: shared/args.lua shared/clock.lua shared/protect.lua
 
 local values, dirty, id, value, delay = KEYS[1], KEYS[2], ARGV[1], ARGV[2], whole(ARGV[3], 0, MAX_MS)
 local bad = needs_text(id, 'id') or needs(value, 'value is missing')
@@ -22,5 +22,7 @@ if bad then return bad end
 redis.call('ZCARD', dirty) -- fails on a key of another type, before anything is written
 local version = redis.call('HINCRBY', values, 'seq', 1)
 redis.call('HSET', values, 'v:' .. id, value, 'g:' .. id, int(version))
+protect(values)
 redis.call('ZADD', dirty, 'NX', int(now_ms() + delay), id)
+protect(dirty)
 return version

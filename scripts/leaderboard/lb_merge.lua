@@ -70,6 +70,7 @@ if plain then
   for i = 1, #weights do args[#args + 1] = show(weights[i]) end
   args[#args + 1], args[#args + 2] = 'AGGREGATE', aggregate
   total = redis.call('ZUNIONSTORE', dest.z, #sources, unpack(args))
+  protect(dest.z)
   if cap > 0 and total > cap then
     total = total - redis.call('ZREMRANGEBYRANK', dest.z, dest.high and 0 or int(cap), dest.high and int(-cap - 1) or -1)
   end

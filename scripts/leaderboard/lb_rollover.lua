@@ -51,6 +51,7 @@ else
   for _, role in ipairs(ROLES) do
     if live[role] and redis.call('EXISTS', live[role]) == 1 then
       redis.call('RENAME', live[role], archive[role])
+      protect(archive[role])
     end
   end
 end

@@ -2,7 +2,7 @@
 -- @name fenced_set
 -- @purpose Write a value unless a higher fencing token has been seen, so that a stale lock holder cannot overwrite newer data.
 -- @key mark (string) highest fence seen, no TTL: it must never decrease
--- @key target (any) the protected key, overwritten by a string; no TTL unless ttl is given
+-- @key target (any) the fenced key, overwritten by a string; no TTL unless ttl is given
 -- @arg fence (integer) the fence the caller got with its lock, 1 to 2^53-1
 -- @arg value (string) what to store
 -- @arg [ttl] (ms) time to live of the value; without it the value stays
@@ -27,5 +27,6 @@ if reply[1] == 1 then
   else
     redis.call('SET', KEYS[2], value)
   end
+  protect(KEYS[2])
 end
 return reply

@@ -14,7 +14,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL bloom_add 2 bloom:{clicks}:a bloom:{clicks}:b 100000 7 3600000 click-1 click-2
--- include: shared/clock.lua util/shared/bloom.lua
+-- include: shared/clock.lua util/shared/bloom.lua shared/protect.lua
 
 local current, previous, ttl = KEYS[1], KEYS[2], whole(ARGV[3], 1, MAX_MS / 2)
 local f, bad = parse_filter(ARGV, 4)
@@ -61,6 +61,7 @@ if #new == 0 then
 end
 if turn then
   redis.call('RENAME', current, previous)
+  protect(previous)
 end
 for i = 1, #new do
   local cmd = {'BITFIELD', current}
@@ -73,4 +74,5 @@ end
 local first = not turn and there or now
 redis.call('BITFIELD', current, 'SET', 'u48', int(times), int(first), 'SET', 'u48', int(times + 48), int(now))
 redis.call('PEXPIREAT', current, int(first + 2 * ttl))
+protect(current)
 return reply

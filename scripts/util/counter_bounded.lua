@@ -14,7 +14,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL counter_bounded 1 count:{seats} 1 0 100 3600000 0
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 local counter, by = KEYS[1], whole(ARGV[1], -MAX_INT, MAX_INT)
 local min, max = whole(ARGV[2], -MAX_INT, MAX_INT), whole(ARGV[3], -MAX_INT, MAX_INT)
@@ -44,4 +44,5 @@ if value then
 else
   redis.call('SET', counter, int(target), 'PX', int(ttl))
 end
+protect(counter)
 return {target, target - current}

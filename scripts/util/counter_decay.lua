@@ -10,7 +10,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL counter_decay 1 decay:{video7} 1 60000
--- include: shared/args.lua shared/clock.lua
+-- include: shared/args.lua shared/clock.lua shared/protect.lua
 
 local counter, by, half = KEYS[1], tonumber(ARGV[1]), whole(ARGV[2], 1, MAX_MS)
 local bad = needs(by and math.abs(by) <= 1e15, 'by must be a number between -1e15 and 1e15')
@@ -26,5 +26,6 @@ if by ~= 0 then
   -- Kept until less than a thousandth is left.
   local halvings = math.max(1, math.ceil(math.log(math.max(1, math.abs(value)) * 1000) / math.log(2)))
   redis.call('PEXPIRE', counter, int(math.min(halvings * half, MAX_MS)))
+  protect(counter)
 end
 return string.format('%.17g', value)

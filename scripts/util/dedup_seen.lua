@@ -10,7 +10,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL dedup_seen 1 seen:{webhooks} evt-1 3600000
--- include: shared/args.lua shared/clock.lua shared/expiry.lua
+-- include: shared/args.lua shared/clock.lua shared/expiry.lua shared/protect.lua
 
 local seen, id, ttl = KEYS[1], ARGV[1], whole(ARGV[2], 1, MAX_MS)
 local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
@@ -26,4 +26,5 @@ if #gone > 0 then
 end
 redis.call('ZADD', seen, int(now + ttl), id)
 outlive(seen, now + ttl)
+protect(seen)
 return 1

@@ -14,7 +14,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL hot_hit 2 hot:{keys} hot:{keys}:errors user:7 1 100 60000
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 local counts, errors, item, weight = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 0, 1000000000)
 local size, ttl = whole(ARGV[3], 1, 10000), whole(ARGV[4], 1, MAX_MS)
@@ -45,6 +45,8 @@ elseif n == 0 then
 end
 redis.call('ZADD', counts, int(base + weight), item)
 redis.call('HSET', errors, item, int(base))
+protect(counts)
+protect(errors)
 if least then -- after the newcomer is in: a key that empties loses its time to live
   redis.call('ZREM', counts, least[1])
   redis.call('HDEL', errors, least[1])

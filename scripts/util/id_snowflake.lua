@@ -9,7 +9,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL id_snowflake 1 id:{orders} 1 2
--- include: shared/args.lua shared/clock.lua
+-- include: shared/args.lua shared/clock.lua shared/protect.lua
 
 local node, n = whole(ARGV[1], 0, 1023), whole(ARGV[2], 1, MAX_BATCH)
 local bad = needs(node, 'node must be a whole number from 0 to 1023')
@@ -36,4 +36,5 @@ for i = 1, n do
 end
 redis.call('HSET', KEYS[1], 't', int(t), 's', int(seq))
 redis.call('PEXPIRE', KEYS[1], int(math.max(0, t - now) + 86400000))
+protect(KEYS[1])
 return ids

@@ -14,7 +14,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL idem_begin 1 idem:{order-5} try-1 ab12 30000
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 local record, token, print, lock = KEYS[1], ARGV[1], ARGV[2], whole(ARGV[3], 1, MAX_MS)
 local bad = needs_text(token, 'token') or needs(print, 'fingerprint is missing')
@@ -25,6 +25,7 @@ local r = redis.call('HMGET', record, 'state', 'token', 'print', 'status', 'body
 if not r[1] then
   redis.call('HSET', record, 'state', 'started', 'token', token, 'print', print)
   redis.call('PEXPIRE', record, int(lock))
+  protect(record)
   return {'started', 0, '', ''}
 elseif r[3] ~= print then
   return {'mismatch', 0, '', ''}

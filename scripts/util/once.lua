@@ -11,7 +11,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL once 1 once:{report} 60000 leading
--- include: shared/args.lua shared/expiry.lua
+-- include: shared/args.lua shared/expiry.lua shared/protect.lua
 
 local mark, ttl, edge = KEYS[1], whole(ARGV[1], 1, MAX_MS), ARGV[2] or 'leading'
 local bad = needs_ms(ttl, 'ttl')
@@ -34,4 +34,5 @@ if busy and edge == 'leading' then
 end
 local life = int(math.max(ttl, pttl)) -- for callers with a longer ttl
 redis.call('SET', mark, life, 'PX', life)
+protect(mark)
 return busy and {0, ttl + 1} or {1, 0}

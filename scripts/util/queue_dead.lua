@@ -9,7 +9,7 @@
 -- @arg offset (count) how many to skip
 -- @arg n (count) how many, 1 to 100
 -- @reply jobs[].id (string) the job's id
--- @reply jobs[].payload (string) what was enqueued; empty if body was evicted
+-- @reply jobs[].payload (string) what was enqueued; empty if body was deleted
 -- @reply jobs[].tries (count) how often it was tried
 -- @reply jobs[].died (ms) when its last try ended, since 1970
 -- @complexity O(log N + n) with N dead jobs

@@ -10,7 +10,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL seq_block 1 seq:{invoice} 100
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 local n = whole(ARGV[1], 1, 1000000000)
 local bad = needs(n, 'n must be a whole number from 1 to 1000000000')
@@ -21,4 +21,5 @@ if not current or current > MAX_INT - n then
   return redis.error_reply('OVERFLOW the counter would exceed 2^53-1 (or is not a number)')
 end
 redis.call('SET', KEYS[1], int(current + n))
+protect(KEYS[1])
 return {int(current + 1), int(current + n)}

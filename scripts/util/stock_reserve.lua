@@ -37,4 +37,6 @@ end
 settle(KEYS, free - n, ids)
 redis.call('ZADD', KEYS[2], int(now + hold), id)
 redis.call('HSET', KEYS[3], id, int(n))
+protect(KEYS[2])
+protect(KEYS[3])
 return {1, free - n}

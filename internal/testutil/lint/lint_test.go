@@ -85,6 +85,7 @@ func rooms() []room {
 		{"internal/feature/output", []string{"command", "internal/base/bigcopy", "server/resp"}},
 		{"server/internal/pubsub", []string{"cluster", "command", "engine/...", "internal/feature/disclose", "internal/feature/live",
 			"internal/feature/output", "server/internal/help", "server/internal/session", "server/resp"}},
+		{"server/internal/bundled", []string{"engine"}},
 		{"server/internal/session", []string{"command", "engine", "internal/feature/trigger", "server/acl"}},
 		{"server/internal/transport", []string{"server/internal/proxy", "server/internal/stats", "server/poll", "server/resp",
 			"golang.org/x/sys/unix"}},

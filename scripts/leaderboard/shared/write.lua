@@ -1,5 +1,5 @@
 -- Changes of a board that keep its keys in step.
--- include: leaderboard/shared/board.lua
+-- include: leaderboard/shared/board.lua shared/protect.lua
 
 -- The fields of a board that name its keys. All but the first three are legacy parts.
 local ROLES = {'z', 'info', 'scores', 'old_meta', 'counts', 'stamps'}
@@ -20,6 +20,7 @@ end
 local function put_options(b, order, ranks, ties, cap, expire_at)
   redis.call('HSET', b.info, 'order', order, 'ranks', ranks, 'ties', ties, 'cap', int(cap), 'expire_at', int(expire_at))
   if b.parts then redis.call('HSET', b.info, 'parts', b.parts) end
+  protect(b.info)
 end
 
 -- expire_board sets when the board's keys expire; 0 = never.
@@ -42,6 +43,8 @@ local function count_score(b, score, by)
     redis.call('ZREM', b.scores, s)
   elseif n == 1 and by == 1 then
     redis.call('ZADD', b.scores, s, s)
+    protect(b.scores)
+    protect(b.counts)
   end
 end
 
@@ -54,10 +57,12 @@ local function put(b, member, score, old, name)
     local seq = redis.call('HINCRBY', b.stamps or b.info, b.stamps and '' or 'seq', 1)
     name = string.format('%016.0f:', b.high and MAX_INT - seq or seq) .. member
     redis.call('HSET', b.stamps or b.info, b.stamps and member or 'f:' .. member, name)
+    protect(b.stamps)
   else
     name = member
   end
   redis.call('ZADD', b.z, show(score), name)
+  protect(b.z)
   count_score(b, score, 1)
   if former then redis.call('ZREM', b.z, former) end -- after adding: a key that becomes empty loses its expiry
   if old then count_score(b, old, -1) end
@@ -65,8 +70,12 @@ local function put(b, member, score, old, name)
 end
 
 local function put_meta(b, member, text)
-  if not b.info then return redis.call('HSET', b.old_meta, member, text) end
-  redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
+  if b.info then
+    redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
+  else
+    redis.call('HSET', b.old_meta, member, text)
+    protect(b.old_meta)
+  end
 end
 
 -- take_out removes rows (stored name, score, ...) with all that belongs to them and returns the members.

@@ -4,7 +4,7 @@
 --
 -- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
 -- the last lease number. "s:id" is the last try of an id whose lease ran out, with that moment and its place in the ring "z:place".
--- include: shared/args.lua shared/clock.lua shared/note.lua
+-- include: shared/args.lua shared/clock.lua shared/note.lua shared/protect.lua
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
@@ -29,6 +29,7 @@ end
 local function enqueue(q, id, prio)
   local seq = redis.call('HINCRBY', q.body, 'seq', 1)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  protect(q.ready)
   if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
     wake(q)
   end
@@ -37,6 +38,7 @@ end
 -- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
 local function schedule(q, id, due)
   redis.call('ZADD', q.delayed, int(due), id)
+  protect(q.delayed)
   if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
     wake(q)
   end
@@ -60,10 +62,11 @@ end
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
 local function retry(q, id, job, delay, now)
   redis.call('ZREM', q.leased, id)
-  if job.most == 0 then -- body was evicted: there is nothing to inspect or to run again
+  if job.most == 0 then -- body was deleted: there is nothing to inspect or to run again
     return 1
   elseif job.made >= job.most then
     redis.call('ZADD', q.dead, int(now), id)
+    protect(q.dead)
     local over = redis.call('ZRANGE', q.dead, 0, -MAX_DEAD - 1)
     if over[1] then
       redis.call('ZREM', q.dead, over[1])
@@ -148,6 +151,7 @@ local function push(keys, args, replace_dead)
   local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
+  protect(q.body)
   if delay > 0 then
     schedule(q, id, now + delay)
   else
@@ -186,11 +190,15 @@ local function claim(q, args, now, redeliver)
       if payload then
         redis.call('ZADD', q.leased, int(now + lease), id)
         reply[at + 1], reply[at + 2], reply[at + 3] = id, payload, redis.call('HINCRBY', q.body, 't:' .. id, 1)
-      else -- body was evicted
+      else -- body was deleted
         dropped = dropped + 1
       end
     end
   until dropped == before or dropped >= MAX_DROPPED
+  if #reply > 0 then
+    protect(q.leased)
+    protect(q.body)
+  end
   if dropped > 0 then
     redis.log(redis.LOG_WARNING, 'dropped ' .. int(dropped) .. ' jobs without a payload: ' .. q.body .. ' was evicted or deleted')
   end

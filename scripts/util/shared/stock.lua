@@ -1,6 +1,6 @@
 -- Stock with reservations: a counter of free units, and holds that give their units back when they run out. The holds
 -- have no TTL, as their units would be lost with them: every call, and stock_reap, collects up to 100 that ran out.
--- include: shared/args.lua shared/clock.lua
+-- include: shared/args.lua shared/clock.lua shared/protect.lua
 
 -- due returns the holds that ran out and the units they give back.
 local function due(holds, qty, now, limit)
@@ -21,6 +21,7 @@ local function settle(keys, free, ids)
     redis.call('HDEL', keys[3], unpack(ids))
   end
   redis.call('SET', keys[1], int(free), 'KEEPTTL')
+  protect(keys[1])
 end
 
 -- free_units reads the counter; an error if it holds no whole number.
