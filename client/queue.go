@@ -151,7 +151,18 @@ func (q *Queue) Retry(ctx context.Context, id string, tries int) (requeued bool,
 	return n == 1, err
 }
 
-// DeadJob is a job that has no tries left. A queue keeps the last 1,000.
+// CapDead makes the queue keep only its newest n dead jobs, and returns how many it has deleted now. The server stores the cap.
+// With n = -1 the queue keeps all, as it does by default.
+func (q *Queue) CapDead(ctx context.Context, n int64) (deleted int64, err error) {
+	for {
+		batch, err := q.c.integer(ctx, "queue_cap_dead", q.keys, n)
+		if deleted += batch; err != nil || batch < 1000 {
+			return deleted, err
+		}
+	}
+}
+
+// DeadJob is a job that has no tries left. A queue keeps them all, unless [Queue.CapDead] limits them.
 type DeadJob struct {
 	ID, Payload string
 	Tries       int64

@@ -23,7 +23,7 @@ export interface JobOptions {
   replaceDead?: boolean;
 }
 
-/** A job that has no tries left. A queue keeps the last 1,000. */
+/** A job that has no tries left. A queue keeps them all, unless `capDead` limits them. */
 export interface DeadJob {
   id: string;
   /** Has a lone surrogate for each byte that is not UTF-8. */

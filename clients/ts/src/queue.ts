@@ -80,6 +80,18 @@ export class Queue {
     return this.waking((keys) => this.functions.queueRedrive({ ...keys, n, tries }));
   }
 
+  /**
+   * Keeps only the newest n dead jobs, and returns how many it has deleted now. The server stores the cap. With -1 the queue keeps
+   * all, as it does by default.
+   */
+  async capDead(n: number): Promise<number> {
+    for (let deleted = 0; ; ) {
+      const batch = await this.functions.queueCapDead({ ...this.keys, cap: n });
+      deleted += batch;
+      if (batch < 1000) return deleted;
+    }
+  }
+
   /** Leases up to n jobs (1 to 100) for so many ms. */
   async claim(n: number, lease: number): Promise<Job[]> {
     return (await this.functions.queueLease({ ...this.keys, n, lease })).jobs.map(received);

@@ -4,9 +4,9 @@
 --
 -- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
 -- the last lease number. "s:id" is the last try of an id whose lease ran out, with that moment and its place in the ring "z:place".
+-- "cap" is the most dead jobs to keep, if the user has set that.
 -- include: shared/args.lua shared/clock.lua shared/note.lua shared/protect.lua
 
-local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
@@ -53,10 +53,20 @@ local function forget(q, id)
   redis.call('HDEL', q.body, 'p:' .. id, 't:' .. id, 'm:' .. id, 'r:' .. id)
 end
 
--- tries reads a job's tries made, most tries and priority.
+-- trim_dead deletes up to n of the oldest dead jobs beyond cap, and returns how many.
+local function trim_dead(q, cap, n)
+  local over = math.min(redis.call('ZCARD', q.dead) - cap, n)
+  if over <= 0 then return 0 end
+  local ids = redis.call('ZRANGE', q.dead, 0, int(over - 1))
+  redis.call('ZREM', q.dead, unpack(ids))
+  for i = 1, #ids do forget(q, ids[i]) end
+  return over
+end
+
+-- tries reads a job's tries made, most tries and priority, and the queue's cap on dead jobs.
 local function tries(q, id)
-  local b = redis.call('HMGET', q.body, 't:' .. id, 'm:' .. id, 'r:' .. id)
-  return {made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0}
+  local b = redis.call('HMGET', q.body, 't:' .. id, 'm:' .. id, 'r:' .. id, 'cap')
+  return {made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0, cap = b[4] and tonumber(b[4])}
 end
 
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
@@ -67,11 +77,7 @@ local function retry(q, id, job, delay, now)
   elseif job.made >= job.most then
     redis.call('ZADD', q.dead, int(now), id)
     protect(q.dead)
-    local over = redis.call('ZRANGE', q.dead, 0, -MAX_DEAD - 1)
-    if over[1] then
-      redis.call('ZREM', q.dead, over[1])
-      forget(q, over[1])
-    end
+    if job.cap then trim_dead(q, job.cap, 1) end
     return 1
   elseif delay > 0 then
     schedule(q, id, now + delay)

@@ -35,6 +35,7 @@ export default {
   'queue.dead': async (queue, { offset }) => (await queue.dead(offset)).map((job) => ({ ...job, hex: hexOf(job) })),
   'queue.retry': (queue, { id }) => queue.retry(id, 1),
   'queue.redrive': (queue) => queue.redrive(100, 1),
+  'queue.capDead': (queue, { n }) => queue.capDead(n),
   'connect.worker': (evald, { name, ...options }) =>
     evald.queue(name).work((job, signal) => handle(evald.client, job, signal), { checkInterval: 3_600_000, ...options }),
   'worker.stop': (worker, options) => worker.stop(options),

@@ -117,6 +117,7 @@ OPERATIONS = {
     "queue.dead": dead,
     "queue.retry": lambda queue, id: queue.retry(id, 1),
     "queue.redrive": lambda queue: queue.redrive(100, 1),
+    "queue.capDead": lambda queue, n: queue.cap_dead(n),
     "connect.worker": worker,
     "worker.stop": lambda worker, **options: worker.stop(**options),
     "worker.drain": drain,

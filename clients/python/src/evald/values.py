@@ -176,7 +176,7 @@ class Job:
 
 @dataclass(frozen=True)
 class DeadJob:
-    """A job that has no tries left. A queue keeps the last 1,000."""
+    """A job that has no tries left. A queue keeps them all, unless `cap_dead` limits them."""
 
     id: str
     payload: str

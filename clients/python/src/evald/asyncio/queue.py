@@ -92,6 +92,18 @@ class Queue:
         """Requeues up to n dead jobs (1 to 100), oldest first, and returns how many."""
         return await self._waking(partial(self._functions.queue_redrive, n=n, tries=tries))
 
+    async def cap_dead(self, n: int) -> int:
+        """Keeps only the newest n dead jobs, and returns how many it has deleted now.
+
+        The server stores the cap. With -1 the queue keeps all, as it does by default.
+        """
+        deleted = 0
+        while True:
+            batch = await self._functions.queue_cap_dead(**self._keys, cap=n)
+            deleted += batch
+            if batch < 1000:
+                return deleted
+
     async def claim(self, n: int, lease: Time) -> list[Job]:
         """Leases up to n jobs (1 to 100)."""
         r = await self._functions.queue_lease(**self._keys, n=n, lease=ms(lease))
