@@ -46,19 +46,138 @@ func TestBundledLocksAreNotEvicted(t *testing.T) {
 			t.Fatalf("%s: %s", call, got)
 		}
 	}
-	w.do("DEL fenced-fenced_set{report}") // the user's data
 	// Earlier releases stored plain keys.
 	w.do("MSET lock:{old}:fence 5 fence:{old} 5 fair:{old}:seq 5 leader:{old}:epoch 5")
 	w.do("SET lock:{old} token EX 1000")
-	want := sortedKeys(w)
-	for _, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
-		"volatile-random", "volatile-ttl"} {
+	wantKept(t, m, w, sortedKeys(w))
+}
+
+// wantKept checks which keys each policy leaves, with a restart after each.
+func wantKept(t *testing.T, m *memoryStore, w *wire, want string) {
+	t.Helper()
+	for _, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "volatile-lru", "volatile-lfu",
+		"volatile-random", "volatile-ttl", "volatile-lrm"} {
 		evictAll(t, w, policy)
 		if got := sortedKeys(w); got != want {
 			t.Fatalf("%s leaves\n%s\nwant\n%s", policy, got, want)
 		}
 		w = restarted(t, m, nil)
 	}
+}
+
+// storeIrreplaceable makes every kind of key that is not a lock's and cannot be rebuilt. rename changes the names in a command.
+func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
+	t.Helper()
+	const (
+		queue = " 5 q:{a}:ready q:{a}:delayed q:{a}:leased q:{a}:body q:{a}:dead "
+		dense = " lb:{a}:d lb:{a}:d:info lb:{a}:d:scores "
+		plain = " lb:{a}:p lb:{a}:p:info "
+		first = " lb:{a}:o lb:{a}:o:meta lb:{a}:o:distinct lb:{a}:o:counts lb:{a}:o:stamps "
+		bloom = "FCALL bloom_add 2 bloom:{a}:a bloom:{a}:b 1000 3 3600000 "
+	)
+	for _, call := range []string{
+		bloom + "x", "DEBUG CLOCK STEP 3600001000", bloom + "y",
+		"FCALL queue_add" + queue + "dies 0 0 1 p", "FCALL queue_add" + queue + "runs 0 0 1 p", "FCALL queue_add" + queue + "waits 0 0 1 p",
+		"FCALL queue_add" + queue + "later 3600000 0 1 p", "FCALL queue_lease" + queue + "2 3600000", "FCALL queue_nack" + queue + "dies 1 0",
+		"FCALL lb_create 3" + dense + "desc dense first 0 4102444800000", "FCALL lb_submit 3" + dense + "ann 1",
+		"FCALL lb_rollover 6" + dense + "lb:{a}:r lb:{a}:r:info lb:{a}:r:scores 3600000", "FCALL lb_submit 3" + dense + "bob 2",
+		"FCALL lb_create 2" + plain, "FCALL lb_submit_many 2" + plain + "best 1 ann 1 1 bob 2",
+		"FCALL lb_create 2 lb:{a}:m lb:{a}:m:info", "FCALL lb_merge 4 lb:{a}:m lb:{a}:m:info" + plain + "sum 1",
+		"FCALL lb_rollover 4" + plain + "lb:{a}:t lb:{a}:t:info 0 1", "FCALL lb_submit 5" + first + "mdf ann 1 set desc 0 0 text",
+		"SET stock:{a} 5", "FCALL stock_reserve 3 stock:{a} stock:{a}:holds stock:{a}:qty cart 1 3600000",
+		"FCALL idem_begin 1 idem:{a} try print 3600000", "FCALL idem_begin 1 idem:{b} try print 3600000",
+		"FCALL idem_complete 1 idem:{b} try 200 " + strings.Repeat("x", 5000) + " 3600000",
+		"FCALL seq_block 1 seq:{a} 1", "FCALL id_snowflake 1 id:{a} 1 1", "FCALL once 1 once:{a} 3600000",
+		"FCALL dedup_seen 1 seen:{a} x 3600000", "FCALL counter_bounded 1 count:{a} 1 0 9 3600000 0",
+		"FCALL counter_decay 1 decay:{a} 1 3600000", "FCALL hot_hit 2 hot:{a} hot:{a}:errors x 1 9 3600000",
+		"FCALL cache_wb_put 2 wb:{a} wb:{a}:dirty 7 v 0", "FCALL fenced_set 2 f fenced:{a} 1 v 3600000", "DEL f",
+	} {
+		if got := w.do(rename.Replace(call)); strings.HasPrefix(got, "-") {
+			t.Fatalf("%.200s: %s", call, got)
+		}
+	}
+}
+
+// dropPins leaves the keys as an earlier release or an import has stored them.
+func dropPins(w *wire) {
+	w.do(`EVAL "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('RENAME', k, 'moved') redis.call('RENAME', 'moved', k) end" 0`)
+}
+
+func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
+	for name, c := range map[string]struct {
+		rename *strings.Replacer
+		pinned bool
+		all    bool // INFO counts the keys before eviction has met them
+	}{
+		"any name":              {strings.NewReplacer(":{", "-{", ":info", "-info"), true, true},
+		"stored earlier":        {strings.NewReplacer(), false, true},
+		"stored under a prefix": {prefixed("shop:eu:"), false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMemoryStore()
+			m.auto = true
+			w := restarted(t, m, nil)
+			storeIrreplaceable(t, w, c.rename)
+			if !c.pinned {
+				dropPins(w)
+			}
+			want := "protected_keys:0"
+			if c.all {
+				want = "protected_keys:" + w.do("DBSIZE")
+			}
+			if got := regexp.MustCompile(`protected_keys:\d+`).FindString(w.do("INFO memory")); got != want {
+				t.Errorf("INFO has %s, want %s", got, want)
+			}
+			wantKept(t, m, w, sortedKeys(w))
+		})
+	}
+}
+
+// prefixed puts a client's prefix before the keys of storeIrreplaceable.
+func prefixed(prefix string) *strings.Replacer {
+	var pairs []string
+	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen count decay hot wb fenced") {
+		pairs = append(pairs, " "+kind+":{", " "+prefix+kind+":{")
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+func TestEvictionTellsBundledKeysFromOthers(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	for _, call := range []string{
+		"FCALL idem_begin 1 order try print 3600000", "FCALL lb_create 3 top top:info top:scores desc dense",
+		"FCALL lb_submit 3 top top:info top:scores ann 1",
+		"HSET user:id:{7} name ann", "SET search:q:{shoes} 1", "SET page:stock:{7} '<p>only 3 left in this size</p>'",
+		"ZADD user:7 1 a", "HSET user:7:info order 1", "SET cache:count:{7} 1", "ZADD shop:sess:lb:{ann}:idx 1 a",
+		"FCALL cache_cas 1 cache:{a} 0 v 3600000", "FCALL rl_gcra 1 rl:{a} 2 10 3600000 1", "FCALL rl_gcra 1 rl:count:gcra:{a} 2 10 3600000 1",
+		"FCALL sess_create 2 sess:{u}:1 sess:{u}:idx 1 3600000 3600000 5 oldest",
+	} {
+		if got := w.do(call); strings.HasPrefix(got, "-") {
+			t.Fatalf("%s: %s", call, got)
+		}
+	}
+	dropPins(w)
+	evictAll(t, w, "allkeys-lru")
+	if got, want := strings.Trim(sortedKeys(w), `"`), "order top top:info top:scores"; got != want {
+		t.Errorf("eviction leaves %q, want %q", got, want)
+	}
+}
+
+// Each admitted write adds an evictable key, faster than a short round of eviction can find them all.
+func TestProtectedDataCannotOutgrowMaxmemory(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	w.do(`EVAL "for i = 1, 200000 do redis.call('SET', 'seq:{' .. i .. '}', 1) end" 0`)
+	var used int
+	fmt.Sscan(regexp.MustCompile(`used_memory:(\d+)`).FindStringSubmatch(w.do("INFO memory"))[1], &used)
+	w.do(fmt.Sprint("CONFIG SET maxmemory-policy allkeys-lru maxmemory-eviction-tenacity 0 maxmemory ", used+1<<20))
+	const size = 50_000
+	for i := range (used/4 + 1<<20) / size {
+		got := w.do(fmt.Sprintf("MSET fenced:{%d} %s a%[1]d 1 b%[1]d 1 c%[1]d 1", i, strings.Repeat("x", size)))
+		if strings.HasPrefix(got, "-OOM") {
+			return
+		}
+	}
+	t.Error("protected keys exceed maxmemory by a quarter, and writes are still admitted")
 }
 
 func TestProtect(t *testing.T) {
