@@ -59,7 +59,7 @@ func (b *Board) locate(ctx context.Context) (*Board, *storedBoard, error) {
 }
 
 // open is locate for a call other than Create. It refuses a board that ranks differently from what the options
-// demand, and checks that every time: the board can be evicted or expire, and be made again with other options.
+// demand, and checks that every time: the board can be deleted or expire, and be made again with other options.
 func (b *Board) open(ctx context.Context) (*Board, error) {
 	o := b.o
 	if o.Ascending && o.Descending {

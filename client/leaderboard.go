@@ -37,8 +37,8 @@ type BoardOptions struct {
 	Ascending bool  // the lowest score is best
 	Ranks     Ranks // Ordinal by default
 	FirstCome bool  // of equal scores the one reached first ranks first; otherwise the member's bytes decide
-	// Cap is the number of members that the board keeps, 0 = any number. It forgets the scores of all others, so their
-	// increments never add up. With Increment, leave it 0 and call [Board.Trim] when the period is over.
+	// Cap is the number of members that the board keeps, 0 = any number. It forgets the scores of all others, so such a
+	// board refuses Increment and Worst. For those, leave it 0 and call [Board.Trim] when the period is over.
 	Cap      int64
 	ExpireAt time.Time
 
@@ -182,7 +182,7 @@ type Standing struct {
 	Rank       int64
 	Score      float64
 	Total      int64
-	Percentile float64 // share of the others that it beats or ties, 0 to 100. [Board.StrictlyBeats] leaves out the ties
+	Percentile float64 // share of the others that have a worse score, 0 to 100
 }
 
 // Rank returns a member's standing, or ErrNotFound if the member is not on the board.
@@ -199,7 +199,7 @@ func (b *Board) Rank(ctx context.Context, member string) (Standing, error) {
 }
 
 // StrictlyBeats returns the share (0 to 100) of the other members that have a worse score, or ErrNotFound if the member is not on the
-// board. It needs the library of 0.6.0 or later.
+// board. It equals the Percentile of [Board.Rank].
 func (b *Board) StrictlyBeats(ctx context.Context, member string) (float64, error) {
 	if b.o.legacy() {
 		return 0, errors.New("StrictlyBeats needs a board without the deprecated options")

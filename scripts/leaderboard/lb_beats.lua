@@ -5,11 +5,12 @@
 -- @key info (hash) the board's options and metadata
 -- @key [scores] (zset) the distinct scores, for a board with dense ranks
 -- @arg member (string) the member
--- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count
+-- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.6.0
+-- @deprecated Use lb_rank.
 -- @example FCALL_RO lb_beats 2 lb:{chess}:all lb:{chess}:all:info ann
 -- include: leaderboard/shared/board.lua
 
@@ -20,8 +21,4 @@ local b, err = only_board(KEYS)
 if not b then return err end
 
 local score = find(b, member)
-if not score then return -1 end
-local others, bound = board_total(b) - 1, '(' .. show(score)
-if others == 0 then return 10000 end
-local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
-return math.floor(10000 * worse / others)
+return score and share_beaten(b, show(score), board_total(b)) or -1

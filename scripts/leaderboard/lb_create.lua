@@ -7,7 +7,7 @@
 -- @arg [order=desc] (desc|asc) desc: the highest score has rank 1
 -- @arg [ranks=ordinal] (ordinal|competition|dense) scores 9 7 7 5 have ranks 1234, 1224 or 1223
 -- @arg [ties=name] (name|first) tie-break for equal scores: by member name, or by which reached the score first
--- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so with incr use lb_trim instead
+-- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so the board refuses incr and worst
 -- @arg [expire_at=0] (ms) Unix time at which the board expires; 0 = never
 -- @arg [replace=1] (bool) false: an existing board keeps its options, and a plain sorted set its TTL unless expire_at is set
 -- @reply made (bool) false: it already existed

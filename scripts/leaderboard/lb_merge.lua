@@ -6,6 +6,7 @@
 -- @arg weights... (number) one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0
 -- @reply members (count) of the new board
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED one of several sources has a cap, and aggregate does not take the best of a member's scores
 -- @error TOOMANY the sources have over 1000 members, and metadata, dense ranks or first-come ties
 -- @complexity O(N log N) with N members of the sources; this is the one call whose work is not bounded by 1000
 -- @flags none
@@ -55,6 +56,12 @@ while at <= #KEYS do
 end
 bad = needs(#sources > 0 and #sources == #weights and at == #KEYS + 1, 'the keys of each source, and one weight for each')
 if bad then return bad end
+for i, b in ipairs(sources) do
+  local best = b.high == (weights[i] > 0) and 'max' or 'min'
+  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and b.info and (tonumber(all_options(b.info)[6]) or 0) > 0 then
+    return refuse_capped(b, 'aggregate ' .. aggregate)
+  end
+end
 if not plain and total > MAX_BATCH then
   return redis.error_reply('TOOMANY members to merge: ' .. total .. ', at most 1000 unless all boards are plain')
 end

@@ -8,7 +8,7 @@
 -- @reply rank (integer) from 1, -1 = absent
 -- @reply [score] (number) the score
 -- @reply total (count) members of the board
--- @reply beats (integer) share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
+-- @reply beats (integer) share of the others with a worse score, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -27,7 +27,5 @@ local score, name = find(b, member)
 if not score then
   return {-1, false, total, -1}
 end
-local competition = rank_of(b, name, score, 'competition')
-local rank = b.ranks == 'competition' and competition or rank_of(b, name, score, b.ranks)
-local bp = total == 1 and 10000 or math.floor(10000 * (total - competition) / (total - 1))
-return {rank, show(score), total, bp}
+local shown = show(score)
+return {rank_of(b, name, score, b.ranks, shown), shown, total, share_beaten(b, shown, total)}

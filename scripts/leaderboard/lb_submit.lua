@@ -14,6 +14,7 @@
 -- @reply previous (integer) rank before, -1 = none
 -- @reply total (count) members of the board
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED op is incr or worst, and the board has a cap
 -- @complexity O(log N) with N members
 -- @flags none
 -- @since 0.1.0
@@ -28,7 +29,8 @@ if bad then return bad end
 local b, err = only_board(KEYS, true)
 if not b then return err end
 
-limits(b)
+bad = limits(b, op)
+if bad then return bad end
 local applied, stands, prev, name = submit(b, member, score, op, true)
 local rank = prev -- of a score that is not applied
 if applied then

@@ -8,6 +8,7 @@
 -- @arg scores[].score (number) a number, inf or -inf
 -- @reply applied... (bool) of each score
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED op is incr or worst, and the board has a cap
 -- @complexity O(n log N) with n scores and N members
 -- @flags none
 -- @since 0.1.0
@@ -39,7 +40,11 @@ for i = 1, #rows do
   if bad then return bad end
 end
 
-for i = 1, #boards do limits(boards[i]) end
+local refusals = {}
+for i = 1, #boards do refusals[boards[i]] = limits(boards[i], op) end
+for i = 1, #rows do
+  if refusals[rows[i][1]] then return refusals[rows[i][1]] end
+end
 local reply = {}
 for i = 1, #rows do
   reply[i] = submit(rows[i][1], rows[i][2], rows[i][3], op, false) and 1 or 0

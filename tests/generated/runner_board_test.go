@@ -1,6 +1,7 @@
 package generated
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/evald/evald/client"
@@ -14,6 +15,7 @@ func boardOperations() map[string]operation {
 	type score struct {
 		Member string
 		Score  float64
+		Op     client.Update
 	}
 	return map[string]operation{
 		"connect.board": op(func(_ context.Context, a *app, o options) (any, error) {
@@ -22,7 +24,7 @@ func boardOperations() map[string]operation {
 		}),
 		"board.create": op(func(ctx context.Context, b *client.Board, _ struct{}) (any, error) { return nil, b.Create(ctx) }),
 		"board.submit": op(func(ctx context.Context, b *client.Board, s score) (any, error) {
-			r, err := b.Submit(ctx, s.Member, s.Score, client.Best, "")
+			r, err := b.Submit(ctx, s.Member, s.Score, cmp.Or(s.Op, client.Best), "")
 			return object{"rank": r.Rank, "total": r.Total}, err
 		}),
 		"board.remove": op(func(ctx context.Context, b *client.Board, s score) (any, error) { return b.Remove(ctx, s.Member) }),

@@ -54,7 +54,9 @@ func queueOperations() map[string]operation {
 		}),
 		"queue.retry":   op(func(ctx context.Context, q *client.Queue, c call) (any, error) { return q.Retry(ctx, c.ID, 1) }),
 		"queue.redrive": op(func(ctx context.Context, q *client.Queue, _ struct{}) (any, error) { return q.Redrive(ctx, 100, 1) }),
-		"queue.capDead": op(func(ctx context.Context, q *client.Queue, c struct{ N int64 }) (any, error) { return q.CapDead(ctx, c.N) }),
+		"queue.capDead": op(func(ctx context.Context, q *client.Queue, c struct{ N int64 }) (any, error) {
+			return q.CapDead(ctx, c.N)
+		}),
 		"queue.ack": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
 			err := q.Ack(ctx, client.Job{ID: c.ID, Try: 1, Lease: c.Lease})
 			if errors.Is(err, client.ErrLost) {

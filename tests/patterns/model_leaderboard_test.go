@@ -263,7 +263,7 @@ func TestBoardEdges(t *testing.T) {
 			c.call("lb_submit", b, i, 0)
 		}
 		c.call("lb_submit", b, "top", 50)
-		c.want("[100 0 100 9898]", "lb_rank", b, 0)
+		c.want("[100 0 100 0]", "lb_rank", b, 0)
 		c.want("0", "lb_beats", b, 0)
 		c.want("[1 50 100 10000]", "lb_rank", b, "top")
 		c.want("10000", "lb_beats", b, "top")
@@ -331,6 +331,9 @@ func TestModelLeaderboard(t *testing.T) {
 				if op == "incr" && math.IsInf(score, 0) {
 					op = "set" // an increment must be finite
 				}
+				if most > 0 && (op == "incr" || op == "worst") {
+					op = "best" // see TestCapRefusesWhatNeedsForgottenScores
+				}
 				args := []any{member, number17Short(score), op}
 				meta := pick(m, "", "x", "y")
 				if meta != "" {
@@ -351,17 +354,16 @@ func TestModelLeaderboard(t *testing.T) {
 				from, count := m.rng.IntN(20), m.rng.IntN(20)+1
 				m.check(m.boardCall("lb_page", k, from, count), fmt.Sprintf("[%d%s]", n, b.text(from, from+count, mode)), "lb_page", from, count, mode)
 			case 6:
-				i, want, strictly := b.find(member), fmt.Sprintf("[-1 nil %d -1]", n), -1
+				i, want, beats := b.find(member), fmt.Sprintf("[-1 nil %d -1]", n), -1
 				if i >= 0 {
-					beats := 10000
-					strictly = 10000
+					beats = 10000
 					if n > 1 {
-						beats, strictly = 10000*(n-b.rank(i, "competition"))/(n-1), 10000*b.worse(b.rows[i].score)/(n-1)
+						beats = 10000 * b.worse(b.rows[i].score) / (n - 1)
 					}
 					want = fmt.Sprintf("[%s %d %d]", rank(member, mode), n, beats)
 				}
 				m.check(m.boardCall("lb_rank", k, member), want, "lb_rank", member, mode)
-				m.check(m.boardCall("lb_beats", k, member), fmt.Sprint(strictly), "lb_beats", member)
+				m.check(m.boardCall("lb_beats", k, member), fmt.Sprint(beats), "lb_beats", member)
 			case 7:
 				before, after := m.rng.IntN(6), m.rng.IntN(6)
 				want := fmt.Sprintf("[%d -1]", n)

@@ -10,8 +10,8 @@ export interface BoardOptions {
   /** Who of equal scores comes first: by the member's name (the default), or whoever got there first. */
   ties?: 'name' | 'first';
   /**
-   * Members the board keeps; any number unless it is given. It forgets the scores of all others, so their increments never add up.
-   * With `incr`, leave it out and call `functions.leaderboard.lbTrim` when the period is over.
+   * Members the board keeps; any number unless it is given. It forgets the scores of all others, so such a board refuses `incr` and
+   * `worst`. For those, leave it out and call `functions.leaderboard.lbTrim` when the period is over.
    */
   cap?: number;
   /** When the whole board goes. */
@@ -96,13 +96,13 @@ export class Board {
     return r.index < 0 ? null : r;
   }
 
-  /** A member's rank, score and the share of the others that it beats or ties, 0 to 1; null if it is not on the board. */
+  /** A member's rank, score and the share of the others that have a worse score, 0 to 1; null if it is not on the board. */
   async rank(member: string): Promise<{ rank: number; score: number; total: number; beats: number } | null> {
     const r = await this.made((keys) => this.functions.lbRank({ ...keys, member }));
     return r.score === null ? null : { rank: r.rank, score: r.score, total: r.total, beats: r.beats / 10_000 };
   }
 
-  /** The share of the others that have a worse score, 0 to 1; null if the member is not on the board. */
+  /** The `beats` of `rank` alone; null if the member is not on the board. */
   async strictlyBeats(member: string): Promise<number | null> {
     const share = await this.made((keys) => this.functions.lbBeats({ ...keys, member }));
     return share < 0 ? null : share / 10_000;
@@ -160,7 +160,7 @@ export class Board {
     if (order !== found.order || ties !== found.ties) {
       throw new ConflictError(`CONFLICT board ${this.name} has order ${found.order} and ties ${found.ties}`);
     }
-    // The board can be evicted or expire, and be made again with other options.
+    // The board can be deleted or expire, and be made again with other options.
     this.opened = keys === this.keys && !this.options.order && !this.options.ties;
     return keys;
   }

@@ -10,6 +10,11 @@
 
 local STAMP = 17 -- length of the sequence number and the colon
 
+-- all_options reads the fields of info that a reader needs, and then those that only a writer needs.
+local function all_options(info)
+  return redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts', 'cap', 'expire_at')
+end
+
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
 -- an error reply. A board that was never made is empty to a reader, and has no ranks.
 local function open_board(keys, at, writes)
@@ -18,8 +23,8 @@ local function open_board(keys, at, writes)
   if not info then
     return nil, needs(false, 'keys: board info, and scores if its ranks are dense')
   end
-  local o = redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
-  local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4]}
+  local o = writes and all_options(info) or redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
+  local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4], options = writes and o}
   if not o[1] then
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
@@ -92,15 +97,23 @@ local function find(b, member)
   end
 end
 
--- rank_of returns the rank, from 1; ranks is the kind.
-local function rank_of(b, name, score, ranks)
+-- rank_of returns the rank, from 1; ranks is the kind. A caller that has the text of the score passes it as shown.
+local function rank_of(b, name, score, ranks, shown)
   if ranks == 'competition' then
-    local s = show(score)
+    local s = shown or show(score)
     return (b.high and redis.call('ZCOUNT', b.z, '(' .. s, '+inf') or redis.call('ZCOUNT', b.z, '-inf', '(' .. s)) + 1
   elseif ranks == 'dense' then
-    return (redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.scores, show(score)) or 0) + 1
+    return (redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.scores, shown or show(score)) or 0) + 1
   end
   return redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.z, name) + 1
+end
+
+-- share_beaten returns the share of the other members whose score is worse than shown, in hundredths of a percent.
+local function share_beaten(b, shown, total)
+  if total == 1 then return 10000 end
+  local bound = '(' .. shown
+  local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
+  return math.floor(10000 * worse / (total - 1))
 end
 
 -- metadata reads the metadata of a run of rows.

@@ -100,10 +100,20 @@ local function worst(b, n)
   return redis.call(b.high and 'ZRANGE' or 'ZREVRANGE', b.z, 0, int(n - 1), 'WITHSCORES')
 end
 
--- limits adds the options that only a submission needs, and the number of members.
-local function limits(b)
-  local o = b.info and redis.call('HMGET', b.info, 'cap', 'expire_at') or {0, 0}
-  b.cap, b.expire_at, b.total = b.cap or tonumber(o[1]), tonumber(o[2]), board_total(b)
+-- refuse_capped returns the error for an operation that needs the scores which a board's cap forgets.
+local function refuse_capped(b, what)
+  return redis.error_reply('CAPPED ' .. what .. ' needs the scores that the cap of ' .. b.z
+    .. ' forgets: create the board with cap 0, and limit its size with lb_trim')
+end
+
+-- limits adds the options that only a submission needs, and the number of members. It returns an error if the board cannot take op.
+local function limits(b, op)
+  local o = b.options or b.info and all_options(b.info) or {}
+  local stored = tonumber(o[6]) or 0 -- a legacy call passes a cap of its own
+  b.cap, b.expire_at, b.total = b.cap or stored, tonumber(o[7]) or 0, board_total(b)
+  if (op == 'incr' or op == 'worst') and (b.cap > 0 or stored > 0) then
+    return refuse_capped(b, 'op ' .. op)
+  end
 end
 
 -- submit applies one score to a board with its limits. op: set, best, worst or incr. It returns applied (bool), the

@@ -119,7 +119,7 @@ class Standing(NamedTuple):
     score: float
     total: int
     beats: float
-    """The share of the others that it beats or ties, 0 to 1."""
+    """The share of the others that have a worse score, 0 to 1."""
 
 
 class Session(NamedTuple):

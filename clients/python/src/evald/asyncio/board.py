@@ -108,7 +108,7 @@ class Board:
         return None if r.score is None else Standing(r.rank, r.score, r.total, r.beats / 10_000)
 
     async def strictly_beats(self, member: str) -> float | None:
-        """The share of the others that have a worse score, 0 to 1; None if the member is not on the board."""
+        """The `beats` of `rank` alone; None if the member is not on the board."""
         share = await self._made(lambda keys: self._functions.lb_beats(**keys, member=member))
         return None if share < 0 else share / 10_000
 
@@ -171,7 +171,7 @@ class Board:
         if found and found.order:
             if self._order not in (None, found.order) or self._ties not in (None, found.ties):
                 raise ConflictError(f"CONFLICT board {self._name} has order {found.order} and ties {found.ties}")
-            # The board can be evicted or expire, and be made again with other options.
+            # The board can be deleted or expire, and be made again with other options.
             self._opened = keys is self._keys and not (self._order or self._ties)
         return keys
 

@@ -87,8 +87,8 @@ class Evald:
     ) -> Board:
         """A leaderboard that keeps `cap` members (0: any number) until `expire_at`.
 
-        A cap forgets the scores of all other members, so their increments never add up. With "incr", leave it 0 and
-        call `functions.leaderboard.lb_trim` when the period is over.
+        A cap forgets the scores of all others, so such a board refuses "incr" and "worst". For those, leave it 0
+        and call `functions.leaderboard.lb_trim` when the period is over.
 
         Without `order` and `ties` a new board has "desc" and "name", and an existing one its own. If they contradict an
         existing board, calls raise ConflictError.
