@@ -92,7 +92,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 			avoided++
 			continue
 		}
-		if ks.Keep != nil && ks.Keep(Victim{db, e}) {
+		if ks.keeps(db, e) {
 			db.changePin(entryKey(e), true)
 			n++
 			continue

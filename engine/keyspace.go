@@ -50,6 +50,8 @@ type Keyspace struct {
 	OnChange func(Dependency)
 	// Keep, if set, reports whether a key that is about to be evicted must be protected instead.
 	Keep func(Victim) bool
+	// Evicting says that the server has a memory limit and an eviction policy.
+	Evicting bool
 
 	Limits Limits
 	Codecs ModuleCodecs

@@ -151,12 +151,18 @@ func (db *DB) Protect(key []byte) (ok bool, searched int) {
 		ok = (t.kind == touchEntry || t.kind == touchModified) && t.db == uint8(db.id) && bytes.Equal(ks.span(t.name), key)
 		searched++
 	}
-	if !ok || db.dict.Find(key) == nil {
+	e := db.dict.Find(key)
+	if !ok || e == nil {
 		return false, searched
 	}
-	db.changePin(key, true)
+	// A pin costs a row, and Evict pins what Keep claims. But those late pins exceed maxmemory, so an evicting server pins now.
+	if !db.pins.has(key) && (ks.Evicting || !ks.keeps(db, e)) {
+		db.changePin(key, true)
+	}
 	return true, searched
 }
+
+func (ks *Keyspace) keeps(db *DB, e entry) bool { return ks.Keep != nil && ks.Keep(Victim{db, e}) }
 
 // changePin is setPin with a touch.
 func (db *DB) changePin(key []byte, pinned bool) {

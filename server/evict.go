@@ -18,6 +18,7 @@ const (
 func (m *memoryUse) applyLimit() error {
 	m.policy, _ = engine.ParseEvictPolicy(m.config.MaxMemoryPolicy)
 	m.ks.Access().LFU, m.ks.Access().LRM = m.policy.LFU(), m.policy.LRM()
+	m.ks.Evicting = m.config.MaxMemory != 0 && m.policy != engine.NoEviction
 	m.ks.ProtectPrefixes(strings.Fields(m.config.MaxMemoryProtect))
 	m.sizeStore()
 	return nil

@@ -106,17 +106,20 @@ func dropPins(w *wire) {
 func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 	for name, c := range map[string]struct {
 		rename *strings.Replacer
+		policy string // while the keys are stored
 		pinned bool
 		all    bool // INFO counts the keys before eviction has met them
 	}{
-		"any name":              {strings.NewReplacer(":{", "-{", ":info", "-info"), true, true},
-		"stored earlier":        {strings.NewReplacer(), false, true},
-		"stored under a prefix": {prefixed("shop:eu:"), false, false},
+		"any name":                     {strings.NewReplacer(":{", "-{", ":info", "-info"), "allkeys-lru", true, true},
+		"stored earlier":               {strings.NewReplacer(), "allkeys-lru", false, true},
+		"stored earlier with a prefix": {prefixed("shop:eu:"), "allkeys-lru", false, false},
+		"a prefix costs no pins":       {prefixed("shop:"), "noeviction", true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMemoryStore()
 			m.auto = true
 			w := restarted(t, m, nil)
+			w.do("CONFIG SET maxmemory 1gb maxmemory-policy " + c.policy)
 			storeIrreplaceable(t, w, c.rename)
 			if !c.pinned {
 				dropPins(w)

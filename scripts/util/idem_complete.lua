@@ -12,7 +12,7 @@
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL idem_complete 1 idem:{order-5} try-1 201 {} 86400000
--- include: shared/args.lua shared/protect.lua
+-- include: shared/args.lua
 
 local record, token, status, body, ttl = KEYS[1], ARGV[1], ARGV[2], ARGV[3], whole(ARGV[4], 1, MAX_MS)
 local bad = needs_text(token, 'token') or needs(status and body, 'status and body are missing')
@@ -25,6 +25,5 @@ if r[2] ~= token then
 elseif r[1] == 'started' then
   redis.call('HSET', record, 'state', 'done', 'status', status, 'body', body)
   redis.call('PEXPIRE', record, int(ttl))
-  protect(record)
 end
 return 1

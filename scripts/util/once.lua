@@ -19,7 +19,8 @@ local bad = needs_ms(ttl, 'ttl')
 if bad then return bad end
 
 -- The mark's value is the TTL that it was given, which tells its age. Earlier releases store 1.
-local value, pttl = redis.call('GET', mark), redis.call('PTTL', mark)
+local value = redis.call('GET', mark)
+local pttl = value and redis.call('PTTL', mark) or -2
 local left, given = pttl, tonumber(value) or 0
 if pttl >= 0 and not ends_with(ttl, pttl) then
   if given >= pttl then

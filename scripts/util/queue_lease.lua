@@ -22,13 +22,12 @@
 local q, now = open_queue(KEYS), now_us()
 local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
 if not jobs[1] then return jobs end
--- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
-local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
 for i = 1, #jobs, 3 do
   local id, try = jobs[i], jobs[i + 2]
-  local prio = redis.call('HGET', q.body, 'r:' .. id)
+  local prio, last = unpack(redis.call('HMGET', q.body, 'r:' .. id, 'lease'))
   local began = note_of(prio)[1] or 0
-  number = number + 1
+  -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
+  local number = math.max(now, tonumber(last) or 0) + 1
   redis.call('HSET', q.body, 'r:' .. id, with_note(tonumber(prio) or 0, began, try, number), 'lease', int(number))
   local n = #reply
   reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = id, jobs[i + 1], try - began, number

@@ -20,6 +20,7 @@ local current = whole(redis.call('GET', KEYS[1]) or 0, 0, MAX_INT)
 if not current or current > MAX_INT - n then
   return redis.error_reply('OVERFLOW the counter would exceed 2^53-1 (or is not a number)')
 end
-redis.call('SET', KEYS[1], int(current + n))
+local last = int(current + n)
+redis.call('SET', KEYS[1], last)
 protect(KEYS[1])
-return {int(current + 1), int(current + n)}
+return {int(current + 1), last}

@@ -146,13 +146,15 @@ local function push(keys, args, replace_dead)
 
   local q = open_queue(keys)
   redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
-  if redis.call('HEXISTS', q.body, 'p:' .. id) == 1 then
+  local known = redis.call('HMGET', q.body, 't:' .. id, 's:' .. id)
+  local last = known[2]
+  if known[1] then
     if not redis.call('ZSCORE', q.dead, id) then return 0 end
     if not replace_dead then return -1 end
     redis.call('ZREM', q.dead, id)
     forget(q, id)
+    last = redis.call('HGET', q.body, 's:' .. id)
   end
-  local last = redis.call('HGET', q.body, 's:' .. id)
   local now = (last or delay > 0) and now_ms()
   local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
