@@ -240,6 +240,12 @@ class FunctionError(_ResponseError):
     code: str
 
 
+class CappedError(FunctionError):
+    """The error CAPPED of lb_merge, lb_submit, lb_submit_many."""
+
+    code = "CAPPED"
+
+
 class ConflictError(FunctionError):
     """The error CONFLICT of lb_create."""
 
@@ -282,7 +288,7 @@ _DECLARED: dict[str, list[type[FunctionError]]] = {
     "lb_beats": [NoboardError],
     "lb_by_score": [NoboardError],
     "lb_create": [ConflictError],
-    "lb_merge": [NoboardError, ToomanyError],
+    "lb_merge": [NoboardError, CappedError, ToomanyError],
     "lb_page": [NoboardError],
     "lb_percentile": [NoboardError],
     "lb_rank": [NoboardError],
@@ -290,8 +296,8 @@ _DECLARED: dict[str, list[type[FunctionError]]] = {
     "lb_remove": [NoboardError],
     "lb_rollover": [NoboardError, ExistsError],
     "lb_score_at": [NoboardError],
-    "lb_submit": [NoboardError],
-    "lb_submit_many": [NoboardError],
+    "lb_submit": [NoboardError, CappedError],
+    "lb_submit_many": [NoboardError, CappedError],
     "lb_top": [NoboardError],
     "lb_trim": [NoboardError],
     "seq_block": [OverflowError_],
@@ -1789,7 +1795,7 @@ class LbRank(NamedTuple):
     total: int
     """members of the board"""
     beats: int
-    """share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent"""
+    """share of the others with a worse score, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent"""
 
 
 def _read_lb_rank(reply: Any) -> LbRank:
@@ -1925,11 +1931,15 @@ class Leaderboard:
 
         Error NOBOARD: the board was not made by lb_create.
 
-        Returns in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count."""
+        Returns in hundredths of a percent, rounded down; 10000 if alone, -1 = absent.
+
+        Deprecated: Use lb_rank."""
         return _read_lb_beats(self._call("lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
 
     def watch_lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> _Generator[int, None, None]:
-        """Yields the reply of lb_beats, and again whenever it changes. It needs evald. An error ends the watch."""
+        """Yields the reply of lb_beats, and again whenever it changes. It needs evald. An error ends the watch.
+
+        Deprecated: Use lb_rank."""
         return _watch(self._redis, _read_lb_beats, "lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
 
     def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
@@ -1964,6 +1974,8 @@ class Leaderboard:
         """Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.
 
         Error NOBOARD: the board was not made by lb_create.
+
+        Error CAPPED: one of several sources has a cap, and aggregate does not take the best of a member's scores.
 
         Error TOOMANY: the sources have over 1000 members, and metadata, dense ranks or first-come ties.
 
@@ -2041,13 +2053,17 @@ class Leaderboard:
     def lb_submit(self, *, board: str, info: str, scores: str | None = None, member: str, score: float, op: Literal["best", "worst", "set", "incr"] | None = None, meta: str | None = None) -> LbSubmit:
         """Submit a score, and return the member's new and previous rank.
 
-        Error NOBOARD: the board was not made by lb_create."""
+        Error NOBOARD: the board was not made by lb_create.
+
+        Error CAPPED: op is incr or worst, and the board has a cap."""
         return _read_lb_submit(self._call("lb_submit", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(score), *_up_to(("op", op, "best"), ("meta", meta, None))], False))
 
     def lb_submit_many(self, *, boards: Sequence[str], op: Literal["best", "worst", "set", "incr"], scores: Iterable[tuple[int, str, float]]) -> LbSubmitMany:
         """Submit up to 1000 scores atomically to one or more leaderboards, such as a daily, a weekly and an all-time one.
 
-        Error NOBOARD: the board was not made by lb_create."""
+        Error NOBOARD: the board was not made by lb_create.
+
+        Error CAPPED: op is incr or worst, and the board has a cap."""
         return _read_lb_submit_many(self._call("lb_submit_many", [*(_text(v) for v in _each(boards))], [_text(op), *(_text(v) for row in _rows(scores, 3) for v in [row[0], row[1], row[2]])], False))
 
     def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
@@ -2087,6 +2103,7 @@ class AsyncLeaderboard:
         return _watch_async(self._redis, _read_lb_around, "lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))])
 
     async def lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> int:
+        """Deprecated: Use lb_rank."""
         return _read_lb_beats(await self._call("lb_beats", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
 
     def watch_lb_beats(self, *, board: str, info: str, scores: str | None = None, member: str) -> _AsyncGenerator[int, None]:
@@ -2998,6 +3015,11 @@ def _read_queue_add(reply: Any) -> Literal["added", "duplicate", "dead"]:
     return r.word({"1": "added", "0": "duplicate", "-1": "dead"})
 
 
+def _read_queue_cap_dead(reply: Any) -> int:
+    r = _Reader(reply)
+    return r.integer()
+
+
 class QueueClaimRow(NamedTuple):
     id: str
     """the job's id"""
@@ -3020,7 +3042,7 @@ class QueueDeadRow(NamedTuple):
     id: str
     """the job's id"""
     payload: str
-    """what was enqueued; empty if body was evicted"""
+    """what was enqueued; empty if body was deleted"""
     tries: int
     """how often it was tried"""
     died: int
@@ -3269,6 +3291,12 @@ class Util:
         Returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run."""
         return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
+    def queue_cap_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, cap: int) -> int:
+        """Limit how many dead jobs a queue keeps, and delete the oldest beyond that. Without a cap it keeps all.
+
+        Returns dead jobs; if it is 1000, repeat the call, because more may remain."""
+        return _read_queue_cap_dead(self._call("queue_cap_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(cap)], False))
+
     def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueClaim:
         """Lease up to n jobs, without lease numbers and without redelivering expired leases.
 
@@ -3412,6 +3440,9 @@ class AsyncUtil:
 
     async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
         return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
+
+    async def queue_cap_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, cap: int) -> int:
+        return _read_queue_cap_dead(await self._call("queue_cap_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(cap)], False))
 
     async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueClaim:
         """Deprecated: Use queue_lease."""
@@ -4032,7 +4063,7 @@ end),
 -- @name fenced_set
 -- @purpose Write a value unless a higher fencing token has been seen, so that a stale lock holder cannot overwrite newer data.
 -- @key mark (string) highest fence seen, no TTL: it must never decrease
--- @key target (any) the protected key, overwritten by a string; no TTL unless ttl is given
+-- @key target (any) the fenced key, overwritten by a string; no TTL unless ttl is given
 -- @arg fence (integer) the fence the caller got with its lock, 1 to 2^53-1
 -- @arg value (string) what to store
 -- @arg [ttl] (ms) time to live of the value; without it the value stays
@@ -4062,6 +4093,7 @@ if reply[1] == 1 then
   else
     redis.call('SET', KEYS[2], value)
   end
+  protect(KEYS[2])
 end
 return reply
 end),
@@ -6662,6 +6694,11 @@ end
 
 local STAMP = 17 -- length of the sequence number and the colon
 
+-- all_options reads the fields of info that a reader needs, and then those that only a writer needs.
+local function all_options(info)
+  return redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts', 'cap', 'expire_at')
+end
+
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
 -- an error reply. A board that was never made is empty to a reader, and has no ranks.
 local function open_board(keys, at, writes)
@@ -6670,8 +6707,8 @@ local function open_board(keys, at, writes)
   if not info then
     return nil, needs(false, 'keys: board info, and scores if its ranks are dense')
   end
-  local o = redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
-  local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4]}
+  local o = writes and all_options(info) or redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
+  local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4], options = writes and o}
   if not o[1] then
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
@@ -6744,15 +6781,23 @@ local function find(b, member)
   end
 end
 
--- rank_of returns the rank, from 1; ranks is the kind.
-local function rank_of(b, name, score, ranks)
+-- rank_of returns the rank, from 1; ranks is the kind. A caller that has the text of the score passes it as shown.
+local function rank_of(b, name, score, ranks, shown)
   if ranks == 'competition' then
-    local s = show(score)
+    local s = shown or show(score)
     return (b.high and redis.call('ZCOUNT', b.z, '(' .. s, '+inf') or redis.call('ZCOUNT', b.z, '-inf', '(' .. s)) + 1
   elseif ranks == 'dense' then
-    return (redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.scores, show(score)) or 0) + 1
+    return (redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.scores, shown or show(score)) or 0) + 1
   end
   return redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.z, name) + 1
+end
+
+-- share_beaten returns the share of the other members whose score is worse than shown, in hundredths of a percent.
+local function share_beaten(b, shown, total)
+  if total == 1 then return 10000 end
+  local bound = '(' .. shown
+  local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
+  return math.floor(10000 * worse / (total - 1))
 end
 
 -- metadata reads the metadata of a run of rows.
@@ -6801,6 +6846,15 @@ local function now_ms()
   return t[1] * 1000 + math.floor(t[2] / 1000)
 end
 
+-- Keys that must outlast memory pressure.
+
+-- protect keeps evald from evicting a key that this call has written. Redis has no such means.
+local function protect(key)
+  if key and redis.protect then
+    redis.protect(key)
+  end
+end
+
 -- Changes of a board that keep its keys in step.
 
 -- The fields of a board that name its keys. All but the first three are legacy parts.
@@ -6822,6 +6876,7 @@ end
 local function put_options(b, order, ranks, ties, cap, expire_at)
   redis.call('HSET', b.info, 'order', order, 'ranks', ranks, 'ties', ties, 'cap', int(cap), 'expire_at', int(expire_at))
   if b.parts then redis.call('HSET', b.info, 'parts', b.parts) end
+  protect(b.info)
 end
 
 -- expire_board sets when the board's keys expire; 0 = never.
@@ -6844,6 +6899,8 @@ local function count_score(b, score, by)
     redis.call('ZREM', b.scores, s)
   elseif n == 1 and by == 1 then
     redis.call('ZADD', b.scores, s, s)
+    protect(b.scores)
+    protect(b.counts)
   end
 end
 
@@ -6856,10 +6913,12 @@ local function put(b, member, score, old, name)
     local seq = redis.call('HINCRBY', b.stamps or b.info, b.stamps and '' or 'seq', 1)
     name = string.format('%016.0f:', b.high and MAX_INT - seq or seq) .. member
     redis.call('HSET', b.stamps or b.info, b.stamps and member or 'f:' .. member, name)
+    protect(b.stamps)
   else
     name = member
   end
   redis.call('ZADD', b.z, show(score), name)
+  protect(b.z)
   count_score(b, score, 1)
   if former then redis.call('ZREM', b.z, former) end -- after adding: a key that becomes empty loses its expiry
   if old then count_score(b, old, -1) end
@@ -6867,8 +6926,12 @@ local function put(b, member, score, old, name)
 end
 
 local function put_meta(b, member, text)
-  if not b.info then return redis.call('HSET', b.old_meta, member, text) end
-  redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
+  if b.info then
+    redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
+  else
+    redis.call('HSET', b.old_meta, member, text)
+    protect(b.old_meta)
+  end
 end
 
 -- take_out removes rows (stored name, score, ...) with all that belongs to them and returns the members.
@@ -6893,10 +6956,20 @@ local function worst(b, n)
   return redis.call(b.high and 'ZRANGE' or 'ZREVRANGE', b.z, 0, int(n - 1), 'WITHSCORES')
 end
 
--- limits adds the options that only a submission needs, and the number of members.
-local function limits(b)
-  local o = b.info and redis.call('HMGET', b.info, 'cap', 'expire_at') or {0, 0}
-  b.cap, b.expire_at, b.total = b.cap or tonumber(o[1]), tonumber(o[2]), board_total(b)
+-- refuse_capped returns the error for an operation that needs the scores which a board's cap forgets.
+local function refuse_capped(b, what)
+  return redis.error_reply('CAPPED ' .. what .. ' needs the scores that the cap of ' .. b.z
+    .. ' forgets: create the board with cap 0, and limit its size with lb_trim')
+end
+
+-- limits adds the options that only a submission needs, and the number of members. It returns an error if the board cannot take op.
+local function limits(b, op)
+  local o = b.options or b.info and all_options(b.info) or {}
+  local stored = tonumber(o[6]) or 0 -- a legacy call passes a cap of its own
+  b.cap, b.expire_at, b.total = b.cap or stored, tonumber(o[7]) or 0, board_total(b)
+  if (op == 'incr' or op == 'worst') and (b.cap > 0 or stored > 0) then
+    return refuse_capped(b, 'op ' .. op)
+  end
 end
 
 -- submit applies one score to a board with its limits. op: set, best, worst or incr. It returns applied (bool), the
@@ -7169,11 +7242,12 @@ end),
 -- @key info (hash) the board's options and metadata
 -- @key [scores] (zset) the distinct scores, for a board with dense ranks
 -- @arg member (string) the member
--- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent. Unlike in lb_rank, ties do not count
+-- @reply share (integer) in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
 -- @since 0.6.0
+-- @deprecated Use lb_rank.
 -- @example FCALL_RO lb_beats 2 lb:{chess}:all lb:{chess}:all:info ann
 redis.register_function{
   function_name = 'lb_beats',
@@ -7189,11 +7263,7 @@ local b, err = only_board(KEYS)
 if not b then return err end
 
 local score = find(b, member)
-if not score then return -1 end
-local others, bound = board_total(b) - 1, '(' .. show(score)
-if others == 0 then return 10000 end
-local worse = b.high and redis.call('ZCOUNT', b.z, '-inf', bound) or redis.call('ZCOUNT', b.z, bound, '+inf')
-return math.floor(10000 * worse / others)
+return score and share_beaten(b, show(score), board_total(b)) or -1
 end),
 }
 
@@ -7251,7 +7321,7 @@ end),
 -- @arg [order=desc] (desc|asc) desc: the highest score has rank 1
 -- @arg [ranks=ordinal] (ordinal|competition|dense) scores 9 7 7 5 have ranks 1234, 1224 or 1223
 -- @arg [ties=name] (name|first) tie-break for equal scores: by member name, or by which reached the score first
--- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so with incr use lb_trim instead
+-- @arg [cap=0] (count) maximum members, 0 = unlimited. The lowest-ranked lose their scores, so the board refuses incr and worst
 -- @arg [expire_at=0] (ms) Unix time at which the board expires; 0 = never
 -- @arg [replace=1] (bool) false: an existing board keeps its options, and a plain sorted set its TTL unless expire_at is set
 -- @reply made (bool) false: it already existed
@@ -7341,6 +7411,7 @@ end),
 -- @arg weights... (number) one for each source; a product or sum that is undefined, such as 0 * inf, counts as 0
 -- @reply members (count) of the new board
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED one of several sources has a cap, and aggregate does not take the best of a member's scores
 -- @error TOOMANY the sources have over 1000 members, and metadata, dense ranks or first-come ties
 -- @complexity O(N log N) with N members of the sources; this is the one call whose work is not bounded by 1000
 -- @flags none
@@ -7396,6 +7467,12 @@ while at <= #KEYS do
 end
 bad = needs(#sources > 0 and #sources == #weights and at == #KEYS + 1, 'the keys of each source, and one weight for each')
 if bad then return bad end
+for i, b in ipairs(sources) do
+  local best = b.high == (weights[i] > 0) and 'max' or 'min'
+  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and b.info and (tonumber(all_options(b.info)[6]) or 0) > 0 then
+    return refuse_capped(b, 'aggregate ' .. aggregate)
+  end
+end
 if not plain and total > MAX_BATCH then
   return redis.error_reply('TOOMANY members to merge: ' .. total .. ', at most 1000 unless all boards are plain')
 end
@@ -7411,6 +7488,7 @@ if plain then
   for i = 1, #weights do args[#args + 1] = show(weights[i]) end
   args[#args + 1], args[#args + 2] = 'AGGREGATE', aggregate
   total = redis.call('ZUNIONSTORE', dest.z, #sources, unpack(args))
+  protect(dest.z)
   if cap > 0 and total > cap then
     total = total - redis.call('ZREMRANGEBYRANK', dest.z, dest.high and 0 or int(cap), dest.high and int(-cap - 1) or -1)
   end
@@ -7538,7 +7616,7 @@ end),
 -- @reply rank (integer) from 1, -1 = absent
 -- @reply [score] (number) the score
 -- @reply total (count) members of the board
--- @reply beats (integer) share of the others that it beats or ties, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
+-- @reply beats (integer) share of the others with a worse score, in hundredths of a percent, rounded down; 10000 if alone, -1 = absent
 -- @error NOBOARD the board was not made by lb_create
 -- @complexity O(log N) with N members
 -- @flags no-writes
@@ -7563,10 +7641,8 @@ local score, name = find(b, member)
 if not score then
   return {-1, false, total, -1}
 end
-local competition = rank_of(b, name, score, 'competition')
-local rank = b.ranks == 'competition' and competition or rank_of(b, name, score, b.ranks)
-local bp = total == 1 and 10000 or math.floor(10000 * (total - competition) / (total - 1))
-return {rank, show(score), total, bp}
+local shown = show(score)
+return {rank_of(b, name, score, b.ranks, shown), shown, total, share_beaten(b, shown, total)}
 end
 if not (#ARGV >= 4 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
 return legacy_lb_rank(current, KEYS, ARGV)
@@ -7713,6 +7789,7 @@ else
   for _, role in ipairs(ROLES) do
     if live[role] and redis.call('EXISTS', live[role]) == 1 then
       redis.call('RENAME', live[role], archive[role])
+      protect(archive[role])
     end
   end
 end
@@ -7794,6 +7871,7 @@ end),
 -- @reply previous (integer) rank before, -1 = none
 -- @reply total (count) members of the board
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED op is incr or worst, and the board has a cap
 -- @complexity O(log N) with N members
 -- @flags none
 -- @since 0.1.0
@@ -7814,7 +7892,8 @@ if bad then return bad end
 local b, err = only_board(KEYS, true)
 if not b then return err end
 
-limits(b)
+bad = limits(b, op)
+if bad then return bad end
 local applied, stands, prev, name = submit(b, member, score, op, true)
 local rank = prev -- of a score that is not applied
 if applied then
@@ -7837,6 +7916,7 @@ end),
 -- @arg scores[].score (number) a number, inf or -inf
 -- @reply applied... (bool) of each score
 -- @error NOBOARD the board was not made by lb_create
+-- @error CAPPED op is incr or worst, and the board has a cap
 -- @complexity O(n log N) with n scores and N members
 -- @flags none
 -- @since 0.1.0
@@ -7874,7 +7954,11 @@ for i = 1, #rows do
   if bad then return bad end
 end
 
-for i = 1, #boards do limits(boards[i]) end
+local refusals = {}
+for i = 1, #boards do refusals[boards[i]] = limits(boards[i], op) end
+for i = 1, #rows do
+  if refusals[rows[i][1]] then return refusals[rows[i][1]] end
+end
 local reply = {}
 for i = 1, #rows do
   reply[i] = submit(rows[i][1], rows[i][2], rows[i][3], op, false) and 1 or 0
@@ -9642,7 +9726,9 @@ if bad then return bad end
 redis.call('ZCARD', dirty) -- fails on a key of another type, before anything is written
 local version = redis.call('HINCRBY', values, 'seq', 1)
 redis.call('HSET', values, 'v:' .. id, value, 'g:' .. id, int(version))
+protect(values)
 redis.call('ZADD', dirty, 'NX', int(now_ms() + delay), id)
+protect(dirty)
 return version
 end),
 }
@@ -9708,7 +9794,7 @@ redis.register_function{
 """,
     ),
     "util": (
-        ("bloom_add", "bloom_check", "counter_bounded", "counter_decay", "dedup_seen", "hot_hit", "hot_top", "id_snowflake", "idem_abort", "idem_begin", "idem_complete", "once", "queue_ack", "queue_add", "queue_claim", "queue_dead", "queue_extend", "queue_inspect", "queue_lease", "queue_nack", "queue_push", "queue_reap", "queue_redrive", "queue_retry", "seq_block", "stock_cancel", "stock_commit", "stock_reap", "stock_reserve"),
+        ("bloom_add", "bloom_check", "counter_bounded", "counter_decay", "dedup_seen", "hot_hit", "hot_top", "id_snowflake", "idem_abort", "idem_begin", "idem_complete", "once", "queue_ack", "queue_add", "queue_cap_dead", "queue_claim", "queue_dead", "queue_extend", "queue_inspect", "queue_lease", "queue_nack", "queue_push", "queue_reap", "queue_redrive", "queue_retry", "seq_block", "stock_cancel", "stock_commit", "stock_reap", "stock_reserve"),
         """#!lua name=util
 -- @library util
 -- @purpose Idempotency keys, a reliable queue, ids, deduplication, counters, stock reservation.
@@ -9810,6 +9896,15 @@ local function has(key, list)
   return true
 end
 
+-- Keys that must outlast memory pressure.
+
+-- protect keeps evald from evicting a key that this call has written. Redis has no such means.
+local function protect(key)
+  if key and redis.protect then
+    redis.protect(key)
+  end
+end
+
 -- Times to live of keys shared by several owners.
 
 -- outlive makes key live at least until at (ms since 1970): one owner's short time never cuts another's.
@@ -9849,8 +9944,8 @@ end
 --
 -- The note of \"r:id\" has the tries that the job began with and, after queue_lease, a try and its lease number. \"lease\" is
 -- the last lease number. \"s:id\" is the last try of an id whose lease ran out, with that moment and its place in the ring \"z:place\".
+-- \"cap\" is the most dead jobs to keep, if the user has set that.
 
-local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
@@ -9873,6 +9968,7 @@ end
 local function enqueue(q, id, prio)
   local seq = redis.call('HINCRBY', q.body, 'seq', 1)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  protect(q.ready)
   if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
     wake(q)
   end
@@ -9881,6 +9977,7 @@ end
 -- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
 local function schedule(q, id, due)
   redis.call('ZADD', q.delayed, int(due), id)
+  protect(q.delayed)
   if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
     wake(q)
   end
@@ -9895,24 +9992,31 @@ local function forget(q, id)
   redis.call('HDEL', q.body, 'p:' .. id, 't:' .. id, 'm:' .. id, 'r:' .. id)
 end
 
--- tries reads a job's tries made, most tries and priority.
+-- trim_dead deletes up to n of the oldest dead jobs beyond cap, and returns how many.
+local function trim_dead(q, cap, n)
+  local over = math.min(redis.call('ZCARD', q.dead) - cap, n)
+  if over <= 0 then return 0 end
+  local ids = redis.call('ZRANGE', q.dead, 0, int(over - 1))
+  redis.call('ZREM', q.dead, unpack(ids))
+  for i = 1, #ids do forget(q, ids[i]) end
+  return over
+end
+
+-- tries reads a job's tries made, most tries and priority, and the queue's cap on dead jobs.
 local function tries(q, id)
-  local b = redis.call('HMGET', q.body, 't:' .. id, 'm:' .. id, 'r:' .. id)
-  return {made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0}
+  local b = redis.call('HMGET', q.body, 't:' .. id, 'm:' .. id, 'r:' .. id, 'cap')
+  return {made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0, cap = b[4] and tonumber(b[4])}
 end
 
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
 local function retry(q, id, job, delay, now)
   redis.call('ZREM', q.leased, id)
-  if job.most == 0 then -- body was evicted: there is nothing to inspect or to run again
+  if job.most == 0 then -- body was deleted: there is nothing to inspect or to run again
     return 1
   elseif job.made >= job.most then
     redis.call('ZADD', q.dead, int(now), id)
-    local over = redis.call('ZRANGE', q.dead, 0, -MAX_DEAD - 1)
-    if over[1] then
-      redis.call('ZREM', q.dead, over[1])
-      forget(q, over[1])
-    end
+    protect(q.dead)
+    if job.cap then trim_dead(q, job.cap, 1) end
     return 1
   elseif delay > 0 then
     schedule(q, id, now + delay)
@@ -9981,17 +10085,20 @@ local function push(keys, args, replace_dead)
 
   local q = open_queue(keys)
   redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
-  if redis.call('HEXISTS', q.body, 'p:' .. id) == 1 then
+  local known = redis.call('HMGET', q.body, 't:' .. id, 's:' .. id)
+  local last = known[2]
+  if known[1] then
     if not redis.call('ZSCORE', q.dead, id) then return 0 end
     if not replace_dead then return -1 end
     redis.call('ZREM', q.dead, id)
     forget(q, id)
+    last = redis.call('HGET', q.body, 's:' .. id)
   end
-  local last = redis.call('HGET', q.body, 's:' .. id)
   local now = (last or delay > 0) and now_ms()
   local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
+  protect(q.body)
   if delay > 0 then
     schedule(q, id, now + delay)
   else
@@ -10030,11 +10137,15 @@ local function claim(q, args, now, redeliver)
       if payload then
         redis.call('ZADD', q.leased, int(now + lease), id)
         reply[at + 1], reply[at + 2], reply[at + 3] = id, payload, redis.call('HINCRBY', q.body, 't:' .. id, 1)
-      else -- body was evicted
+      else -- body was deleted
         dropped = dropped + 1
       end
     end
   until dropped == before or dropped >= MAX_DROPPED
+  if #reply > 0 then
+    protect(q.leased)
+    protect(q.body)
+  end
   if dropped > 0 then
     redis.log(redis.LOG_WARNING, 'dropped ' .. int(dropped) .. ' jobs without a payload: ' .. q.body .. ' was evicted or deleted')
   end
@@ -10063,6 +10174,7 @@ local function settle(keys, free, ids)
     redis.call('HDEL', keys[3], unpack(ids))
   end
   redis.call('SET', keys[1], int(free), 'KEEPTTL')
+  protect(keys[1])
 end
 
 -- free_units reads the counter; an error if it holds no whole number.
@@ -10156,6 +10268,7 @@ if #new == 0 then
 end
 if turn then
   redis.call('RENAME', current, previous)
+  protect(previous)
 end
 for i = 1, #new do
   local cmd = {'BITFIELD', current}
@@ -10168,6 +10281,7 @@ end
 local first = not turn and there or now
 redis.call('BITFIELD', current, 'SET', 'u48', int(times), int(first), 'SET', 'u48', int(times + 48), int(now))
 redis.call('PEXPIREAT', current, int(first + 2 * ttl))
+protect(current)
 return reply
 end),
 }
@@ -10255,6 +10369,7 @@ if value then
 else
   redis.call('SET', counter, int(target), 'PX', int(ttl))
 end
+protect(counter)
 return {target, target - current}
 end),
 }
@@ -10291,6 +10406,7 @@ if by ~= 0 then
   -- Kept until less than a thousandth is left.
   local halvings = math.max(1, math.ceil(math.log(math.max(1, math.abs(value)) * 1000) / math.log(2)))
   redis.call('PEXPIRE', counter, int(math.min(halvings * half, MAX_MS)))
+  protect(counter)
 end
 return string.format('%.17g', value)
 end),
@@ -10328,6 +10444,7 @@ if #gone > 0 then
 end
 redis.call('ZADD', seen, int(now + ttl), id)
 outlive(seen, now + ttl)
+protect(seen)
 return 1
 end),
 }
@@ -10383,6 +10500,8 @@ elseif n == 0 then
 end
 redis.call('ZADD', counts, int(base + weight), item)
 redis.call('HSET', errors, item, int(base))
+protect(counts)
+protect(errors)
 if least then -- after the newcomer is in: a key that empties loses its time to live
   redis.call('ZREM', counts, least[1])
   redis.call('HDEL', errors, least[1])
@@ -10474,6 +10593,7 @@ for i = 1, n do
 end
 redis.call('HSET', KEYS[1], 't', int(t), 's', int(seq))
 redis.call('PEXPIRE', KEYS[1], int(math.max(0, t - now) + 86400000))
+protect(KEYS[1])
 return ids
 end),
 }
@@ -10538,6 +10658,7 @@ local r = redis.call('HMGET', record, 'state', 'token', 'print', 'status', 'body
 if not r[1] then
   redis.call('HSET', record, 'state', 'started', 'token', token, 'print', print)
   redis.call('PEXPIRE', record, int(lock))
+  protect(record)
   return {'started', 0, '', ''}
 elseif r[3] ~= print then
   return {'mismatch', 0, '', ''}
@@ -10611,7 +10732,8 @@ local bad = needs_ms(ttl, 'ttl')
 if bad then return bad end
 
 -- The mark's value is the TTL that it was given, which tells its age. Earlier releases store 1.
-local value, pttl = redis.call('GET', mark), redis.call('PTTL', mark)
+local value = redis.call('GET', mark)
+local pttl = value and redis.call('PTTL', mark) or -2
 local left, given = pttl, tonumber(value) or 0
 if pttl >= 0 and not ends_with(ttl, pttl) then
   if given >= pttl then
@@ -10626,6 +10748,7 @@ if busy and edge == 'leading' then
 end
 local life = int(math.max(ttl, pttl)) -- for callers with a longer ttl
 redis.call('SET', mark, life, 'PX', life)
+protect(mark)
 return busy and {0, ttl + 1} or {1, 0}
 end),
 }
@@ -10697,6 +10820,43 @@ return needs(replace_dead, 'replace_dead must be 0 or 1') or push(KEYS, ARGV, re
 end),
 }
 
+-- @name queue_cap_dead
+-- @purpose Limit how many dead jobs a queue keeps, and delete the oldest beyond that. Without a cap it keeps all.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs with no tries left, no TTL
+-- @arg cap (integer) dead jobs to keep, up to 1000000000; -1 = all
+-- @reply deleted (count) dead jobs; if it is 1000, repeat the call, because more may remain
+-- @change The queue stores its cap, which applies to every job that dies from then on.
+-- @complexity O(n log N) with n deleted jobs and N dead jobs
+-- @flags allow-oom
+-- @since 0.8.0
+-- @example FCALL queue_cap_dead 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10000
+redis.register_function{
+  function_name = 'queue_cap_dead',
+  description = \"Limit how many dead jobs a queue keeps, and delete the oldest beyond that. Without a cap it keeps all.\",
+  flags = {'allow-oom'},
+  callback = part('queue_cap_dead', function(KEYS, ARGV)
+if #KEYS ~= 5 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_cap_dead 5 ready delayed leased body dead cap') end
+
+local cap = whole(ARGV[1], -1, 1000000000)
+local bad = needs(cap, 'cap must be a whole number from -1 to 1000000000')
+if bad then return bad end
+
+local q = open_queue(KEYS)
+redis.call('ZCARD', q.dead)
+if cap < 0 then
+  redis.call('HDEL', q.body, 'cap')
+  return 0
+end
+redis.call('HSET', q.body, 'cap', int(cap))
+protect(q.body)
+return trim_dead(q, cap, MAX_BATCH)
+end),
+}
+
 -- @name queue_claim
 -- @purpose Lease up to n jobs, without lease numbers and without redelivering expired leases.
 -- @key ready (zset) jobs to run, no TTL
@@ -10736,7 +10896,7 @@ end),
 -- @arg offset (count) how many to skip
 -- @arg n (count) how many, 1 to 100
 -- @reply jobs[].id (string) the job's id
--- @reply jobs[].payload (string) what was enqueued; empty if body was evicted
+-- @reply jobs[].payload (string) what was enqueued; empty if body was deleted
 -- @reply jobs[].tries (count) how often it was tried
 -- @reply jobs[].died (ms) when its last try ended, since 1970
 -- @complexity O(log N + n) with N dead jobs
@@ -10864,13 +11024,12 @@ if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of
 local q, now = open_queue(KEYS), now_us()
 local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
 if not jobs[1] then return jobs end
--- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
-local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
 for i = 1, #jobs, 3 do
   local id, try = jobs[i], jobs[i + 2]
-  local prio = redis.call('HGET', q.body, 'r:' .. id)
+  local prio, last = unpack(redis.call('HMGET', q.body, 'r:' .. id, 'lease'))
   local began = note_of(prio)[1] or 0
-  number = number + 1
+  -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
+  local number = math.max(now, tonumber(last) or 0) + 1
   redis.call('HSET', q.body, 'r:' .. id, with_note(tonumber(prio) or 0, began, try, number), 'lease', int(number))
   local n = #reply
   reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = id, jobs[i + 1], try - began, number
@@ -11089,8 +11248,10 @@ local current = whole(redis.call('GET', KEYS[1]) or 0, 0, MAX_INT)
 if not current or current > MAX_INT - n then
   return redis.error_reply('OVERFLOW the counter would exceed 2^53-1 (or is not a number)')
 end
-redis.call('SET', KEYS[1], int(current + n))
-return {int(current + 1), int(current + n)}
+local last = int(current + n)
+redis.call('SET', KEYS[1], last)
+protect(KEYS[1])
+return {int(current + 1), last}
 end),
 }
 
@@ -11241,6 +11402,8 @@ end
 settle(KEYS, free - n, ids)
 redis.call('ZADD', KEYS[2], int(now + hold), id)
 redis.call('HSET', KEYS[3], id, int(n))
+protect(KEYS[2])
+protect(KEYS[3])
 return {1, free - n}
 end),
 }
