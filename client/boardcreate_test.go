@@ -24,7 +24,7 @@ func TestMissingBoardLeavesOthersAlone(t *testing.T) {
 		want := c.rdb.HGetAll(ctx, month.keys[1]).Val()
 		board := func(name string) *Board { return NewBoard(c, group, name, BoardOptions{Cap: 10}) }
 		_, submitErr := SubmitAll(ctx, []*Board{board("day"), board("month")}, "ann", 99, Best)
-		merged, mergeErr := board("year").MergeFrom(ctx, Sum, nil, board("month"), board("missing"))
+		merged, mergeErr := board("year").MergeFrom(ctx, Max, nil, board("month"), board("missing"))
 		_, total, err := month.Page(ctx, 0, 1)
 		if err := errors.Join(submitErr, mergeErr, err); err != nil || total != 51 || merged != 10 {
 			t.Errorf("got %d members in the month and %d in the year (%v), want 51 and 10", total, merged, err)
@@ -101,7 +101,7 @@ func TestBoardKeepsItsExpiry(t *testing.T) {
 			case 2:
 				_, err = b.Rollover(ctx, name(), time.Minute)
 			default:
-				_, err = b.Submit(ctx, member, float64(r.IntN(3)), Increment, "")
+				_, err = b.Submit(ctx, member, float64(r.IntN(3)), Set, "")
 			}
 			for _, key := range b.keys {
 				if ttl := c.rdb.TTL(ctx, key).Val(); err != nil || ttl == -1 {
