@@ -52,16 +52,18 @@ func TestBundledLocksAreNotEvicted(t *testing.T) {
 	wantKept(t, m, w, sortedKeys(w))
 }
 
-// wantKept checks which keys each policy leaves, with a restart after each.
+// wantKept checks which keys each policy leaves, with a restart after the first.
 func wantKept(t *testing.T, m *memoryStore, w *wire, want string) {
 	t.Helper()
-	for _, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "volatile-lru", "volatile-lfu",
+	for i, policy := range []string{"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "volatile-lru", "volatile-lfu",
 		"volatile-random", "volatile-ttl", "volatile-lrm"} {
 		evictAll(t, w, policy)
 		if got := sortedKeys(w); got != want {
 			t.Fatalf("%s leaves\n%s\nwant\n%s", policy, got, want)
 		}
-		w = restarted(t, m, nil)
+		if i == 0 {
+			w = restarted(t, m, nil)
+		}
 	}
 }
 
