@@ -60,17 +60,16 @@ type runState struct {
 
 	main, cur *Thread
 
-	errDeliberate bool // see Error.Deliberate
-
-	errValue Value // what is being thrown
-	throwing uint8 // 1 while an error unwinds the stack
-	errTrace Trace
-	begun    bool  // BeginRun was called
-	running  bool  // a run is under way
-	waits    bool  // see Waits
-	between  bool  // OnSlice is called where the run may be suspended
-	held     int   // calls of Hold without their Release
-	stopErr  error // why the run is being stopped
+	errValue      Value // what is being thrown
+	throwing      uint8 // 1 while an error unwinds the stack
+	errDeliberate bool  // see Error.Deliberate
+	errTrace      Trace
+	begun         bool  // BeginRun was called
+	running       bool  // a run is under way
+	waits         bool  // see Waits
+	between       bool  // OnSlice is called where the run may be suspended
+	held          int   // calls of Hold without their Release
+	stopErr       error // why the run is being stopped
 
 	first func()    // see InRun; may be nil
 	hook  *lineHook // nil: no lines are hooked
