@@ -12,8 +12,9 @@ import (
 // kinds returns one new object of every kind that calls functions.
 func kinds(c *Client) []any {
 	o := LockOptions{TTL: time.Minute}
-	return []any{c, NewNamedLimiter(c, Unnamed), NewQueue(c, name()), NewStock(c, name()), NewLatch(c, name()), NewBarrier(c, name(), 1, time.Minute),
-		newBoard(c), NewSessions(c, SessionOptions{Name: "test"}), NewCache[string](c, CacheOptions{Name: "test", Group: name(), Sample: 1, Timeout: time.Minute}),
+	return []any{c, NewNamedLimiter(c, Unnamed), NewQueue(c, name()), NewStock(c, name()), NewLatch(c, name()),
+		NewBarrier(c, name(), 1, time.Minute), newBoard(c), NewSessions(c, SessionOptions{Name: "test"}),
+		NewCache[string](c, CacheOptions{Name: "test", Group: name(), Sample: 1, Timeout: time.Minute}),
 		NewWriteBehind(c, name(), 0), NewHotItems(c, name(), 10, time.Minute), NewBloom(c, name(), BloomOptions{Capacity: 10, TTL: time.Minute}),
 		NewMutex(c, name(), o), NewMultiMutex(c, name(), []string{name(), name()}, o), NewRWMutex(c, name(), o), NewFairMutex(c, name(), o),
 		NewReentrantMutex(c, name(), o), NewSemaphore(c, name(), 1, o), NewElection(c, name(), "here", o)}

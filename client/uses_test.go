@@ -89,7 +89,8 @@ func TestLimiter(t *testing.T) {
 
 func TestLimitHTTP(t *testing.T) {
 	c, id := dial(t, Options{}), name()
-	m := LimitHTTP{Limiter: NewNamedLimiter(c, Unnamed), Limit: GCRA{Burst: 2, Count: 1, Period: 90 * time.Second}, Key: func(r *http.Request) string { return r.Header.Get("User") }}
+	m := LimitHTTP{Limiter: NewNamedLimiter(c, Unnamed), Limit: GCRA{Burst: 2, Count: 1, Period: 90 * time.Second},
+		Key: func(r *http.Request) string { return r.Header.Get("User") }}
 	m.Timeout = time.Minute
 	h := m.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") }))
 	get := func(user string) *httptest.ResponseRecorder {

@@ -73,7 +73,8 @@ func TestUsersLibraryIsNeverReplaced(t *testing.T) {
 		return strings.Replace(cache.SourceAs(name), "return '"+scripts.Version+"'", "return '0.0.9'", 1)
 	}
 	withVersion := func(flags string) string {
-		return own + "\nredis.register_function{function_name = 'cache_version', flags = {" + flags + "}, callback = function() return '0.0.1' end}"
+		return own + "\nredis.register_function{function_name = 'cache_version', flags = {" + flags + "}, " +
+			"callback = function() return '0.0.1' end}"
 	}
 	servers := map[string]func(*testing.T) string{
 		"redis": func(t *testing.T) string { return redistest.Start(t) },
