@@ -277,6 +277,9 @@ func TestSeriesRefuseMisreadOptions(t *testing.T) {
 	if got := c.shape("EXISTS a"); got != ":0" {
 		t.Errorf("EXISTS a = %s after refused commands", got)
 	}
+	if got := c.shape("TS.ALTER b ENCODING UNCOMPRESSED"); !strings.Contains(got, "cannot change") {
+		t.Errorf("TS.ALTER of the encoding = %s, want a refusal", got)
+	}
 }
 
 func TestSeriesSettings(t *testing.T) {

@@ -105,6 +105,7 @@ local function configure(s, at, new)
   if encoding then
     local compressed = check(place_of(encoding, 'uncompressed compressed'), 'ERR TSDB: unknown ENCODING parameter') - 1
     if new then s.compressed = compressed end
+    if at.ENCODING and compressed ~= s.compressed then refuse('the ENCODING of a series cannot change') end
   end
   if at.DUPLICATE_POLICY then s.policy = parse_policy(words, at.DUPLICATE_POLICY) end
   if at.IGNORE then
