@@ -30,6 +30,10 @@ func (r *Runtime) deliver(c *lua.Call) {
 		r.run.output.Draft = output.Begin(w)
 	}
 	r.reply(r.run.out, c.Arg(1), 0)
+	// The buffer may have room beyond the limit. The server would then drop the reply of a script that has succeeded.
+	if o := &r.run.output; o.Begun() && len(o.Bytes()) >= output.Small && r.run.out.Full(0) {
+		r.state.Stop(errOutput)
+	}
 }
 
 // room makes room for a value of n bytes, so that the value can be written in one go. It stops the run if the

@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -70,6 +71,24 @@ func TestRunTimeLimitHoldsAfterAWrite(t *testing.T) {
 	got := w.call("EVAL", "#!lua max-runtime=1\nredis.call('SET', 'k', 1) while true do end", "0")
 	if !strings.Contains(got, "script-max-runtime") || w.do("EXISTS k") != "0" {
 		t.Errorf("%s, and EXISTS k is %s, want 0", got, w.do("EXISTS k"))
+	}
+}
+
+// The buffer grows in steps, so a reply can pass the limit without growing it.
+func TestReplyOverTheLimitRollsBack(t *testing.T) {
+	s := startServer(t, nil)
+	admin := newWire(t, s.Dial())
+	admin.starts(`CONFIG SET client-output-buffer-limit "normal 1mb 0 0"`, "OK")
+	for n := 1050; n < 1500; n += 40 {
+		w := newWire(t, s.Dial())
+		w.send(`EVAL "redis.call('INCR', 'n') local t = {} for i = 1, ARGV[1] do t[i] = ('x'):rep(1000) end return t" 0 ` +
+			strconv.Itoa(n))
+		if _, err := w.next(); err == nil {
+			t.Fatalf("a reply of %d KB arrived", n)
+		}
+		if got := admin.do("DEL n"); got != "0" {
+			t.Errorf("a script with a reply of %d KB has kept its write", n)
+		}
 	}
 }
 
