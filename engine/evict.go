@@ -126,6 +126,9 @@ func (v Victim) Type() Type { return entryKind(v.e).Type() }
 // Size returns about how many bytes the value takes.
 func (v Victim) Size() int { return (&value{db: v.db, e: v.e}).size() }
 
+// Expires reports whether the key has a TTL.
+func (v Victim) Expires() bool { return entryExpire(v.e) != 0 }
+
 // Hash opens a key of the victim's database for reading. The result is empty unless that is a hash.
 func (v Victim) Hash(key []byte) Hash {
 	e := v.db.dict.Find(key)

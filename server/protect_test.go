@@ -110,7 +110,7 @@ func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 		rename *strings.Replacer
 		policy string // while the keys are stored
 		pinned bool
-		all    bool // INFO counts the keys before eviction has met them
+		all    bool // INFO counts the keys before eviction has met them, and not only those with a default name
 	}{
 		"any name":                     {strings.NewReplacer(":{", "-{", ":info", "-info"), "allkeys-lru", true, true},
 		"stored earlier":               {strings.NewReplacer(), "allkeys-lru", false, true},
@@ -126,7 +126,7 @@ func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 			if !c.pinned {
 				dropPins(w)
 			}
-			want := "protected_keys:0"
+			want := "protected_keys:3" // count:{a}, hot:{a} and hot:{a}:errors
 			if c.all {
 				want = "protected_keys:" + w.do("DBSIZE")
 			}
@@ -141,7 +141,7 @@ func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 // prefixed puts a client's prefix before the keys of storeIrreplaceable.
 func prefixed(prefix string) *strings.Replacer {
 	var pairs []string
-	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen count decay hot wb fenced") {
+	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen decay wb fenced") {
 		pairs = append(pairs, " "+kind+":{", " "+prefix+kind+":{")
 	}
 	return strings.NewReplacer(pairs...)
@@ -153,6 +153,7 @@ func TestEvictionTellsBundledKeysFromOthers(t *testing.T) {
 		"FCALL idem_begin 1 order try print 3600000", "FCALL lb_create 3 top top:info top:scores desc dense",
 		"FCALL lb_submit 3 top top:info top:scores ann 1",
 		"HSET user:id:{7} name ann", "SET search:q:{shoes} 1", "SET page:stock:{7} '<p>only 3 left in this size</p>'",
+		"SET page:stock:{8} 3 EX 3600", "SET likes:count:{7} 1", "ZADD news:hot:{eu} 1 a",
 		"ZADD user:7 1 a", "HSET user:7:info order 1", "SET cache:count:{7} 1", "ZADD shop:sess:lb:{ann}:idx 1 a",
 		"FCALL cache_cas 1 cache:{a} 0 v 3600000", "FCALL rl_gcra 1 rl:{a} 2 10 3600000 1", "FCALL rl_gcra 1 rl:count:gcra:{a} 2 10 3600000 1",
 		"FCALL sess_create 2 sess:{u}:1 sess:{u}:idx 1 3600000 3600000 5 oldest",

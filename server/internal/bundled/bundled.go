@@ -3,7 +3,8 @@
 // The functions protect what they write, and maxmemory-protect lists the names that clients give by default. That leaves the keys under
 // a client's prefix or another name that no function has protected yet: those of earlier releases, those that came by RESTORE or an
 // RDB file, and a stock count that the application has SET. A key must have both the name and the shape, because a cache of
-// keys such as user:id:{7} has to stay evictable.
+// keys such as user:id:{7} has to stay evictable. Bounded counters and hot items look too much like cached ones, so only their
+// default names are covered.
 package bundled
 
 import (
@@ -26,7 +27,9 @@ func (r *Recognizer) Irreplaceable(v engine.Victim) bool {
 	switch key := v.Key(); v.Type() {
 	case engine.TypeString:
 		switch kind, part := split(key); string(kind) {
-		case "stock", "seq", "count", "once":
+		case "stock", "seq":
+			return len(part) == 0 && v.Size() <= maxNumber && !v.Expires()
+		case "once":
 			return len(part) == 0 && v.Size() <= maxNumber
 		case "fenced":
 			return len(part) == 0
@@ -53,7 +56,7 @@ func isNamedZSet(key []byte) bool {
 		return oneOf(part, ":dirty")
 	case "stock":
 		return oneOf(part, ":holds")
-	case "seen", "hot":
+	case "seen":
 		return len(part) == 0
 	}
 	return false
@@ -69,8 +72,6 @@ func (r *Recognizer) isNamedHash(key []byte, h *engine.Hash) bool {
 		return len(part) == 0 && r.has(h, "seq")
 	case "stock":
 		return oneOf(part, ":qty")
-	case "hot":
-		return oneOf(part, ":errors")
 	case "id":
 		return r.has(h, "t", "s")
 	case "decay":
