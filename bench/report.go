@@ -28,8 +28,6 @@ type Report struct {
 	Summary  []Summary `json:"summary"`
 	// Speedups are the geometric means of the workloads' speedups, one for each server but the first.
 	Speedups []Speedup `json:"speedups,omitempty"`
-	// Deprecated: use Speedups. This is its only element if there are two servers, otherwise nil.
-	Speedup *Speedup `json:"speedup,omitempty"`
 
 	Mix      string  `json:"mix,omitempty"` // see Options.Mix
 	Rates    []int   `json:"rates,omitempty"`
@@ -109,8 +107,6 @@ type Summary struct {
 	Workload string  `json:"workload"`
 	Servers  []Stats `json:"servers"`
 	Ratios   []Stats `json:"ratios,omitempty"`
-	// Deprecated: use Ratios. This is its only element if there are two servers, otherwise nil.
-	Ratio *Stats `json:"ratio,omitempty"`
 
 	Rate  int       `json:"rate,omitempty"`  // a sweep has one Summary per workload and rate
 	Calls []Summary `json:"calls,omitempty"` // throughput and latency of each call of a mix
@@ -247,7 +243,6 @@ func (r *Report) addSpeedups() {
 		r.Speedups = append(r.Speedups, Speedup{geometricMean(rate), geometricMean(time)})
 		r.addSpeedupIntervals(i)
 	}
-	r.fillDeprecated()
 }
 
 // speedup returns how much faster the first server is than the i-th.

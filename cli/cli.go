@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/version"
+	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -39,7 +40,7 @@ type App struct {
 	Recover func(from, dir string, skipLog bool) (Recovery, error)
 	// RecoverShards, if set, plans and applies a recovery, for `evald restore` and `evald cluster recover`.
 	RecoverShards func(context.Context, ShardRecovery) error
-	RDB           RDBFormat
+	RDB           transfer.RDBFormat
 	// ReadConfig, if set, returns the parameters in a server's configuration file.
 	ReadConfig func(file string) (map[string]string, error)
 	// Commands returns every command that functions may call.

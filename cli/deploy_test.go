@@ -16,6 +16,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/transfer"
 )
 
 // fakePrimary is one of two primaries. It answers a command with a reply, or not at all if that is empty.
@@ -115,7 +116,7 @@ func TestDeployIsCutOff(t *testing.T) {
 			}
 			var said strings.Builder
 			app := App{In: strings.NewReader(""), Out: io.Discard, Err: &said,
-				RDB: RDBFormat{DumpCode: func([]string) []byte { return nil }}}
+				RDB: transfer.RDBFormat{DumpCode: func([]string) []byte { return nil }}}
 			app.Run(ctx, []string{"evald", "deploy", "--unchecked", "--to", one.addr, dir})
 			if !strings.Contains(said.String(), c.want) || c.want == "" && said.Len() > 0 {
 				t.Errorf("said %q, want %q", said.String(), c.want)

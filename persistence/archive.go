@@ -12,11 +12,6 @@ import (
 	"github.com/evald/evald/internal/base/rowbatch"
 )
 
-// Format is the store format of 0.3.0.
-//
-// Deprecated: later releases write newer formats, and the value of a released constant does not change.
-const Format = 7
-
 // timeRow ends the rows of every turn. Its value begins with the server time, u64.
 const timeRow = "!state"
 

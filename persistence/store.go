@@ -43,10 +43,6 @@ type Options struct {
 
 	// Log takes events worth knowing. Default: discarded.
 	Log *slog.Logger
-	// Logf takes the events as lines if Log is nil.
-	//
-	// Deprecated: use Log.
-	Logf func(format string, args ...any)
 	// Fatal ends the process after an error that may have lost rows. It must not return. Default: prints the line, exits with 1.
 	Fatal func(line string)
 	// Abandon is called if the manifest still waits for disk space when the store closes. It returns true if it has durably marked the
@@ -72,9 +68,6 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.LoadBlockSize == 0 {
 		o.LoadBlockSize = 256 << 10
-	}
-	if o.Log == nil && o.Logf != nil {
-		o.Log = slog.New(slog.NewTextHandler(logfWriter(o.Logf), nil))
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

@@ -91,11 +91,6 @@ func (s *Stream) SetIdempotence(i Idempotence) { s.ensureProducers().Idempotence
 // DropProducers removes the settings, counters and messages.
 func (s *Stream) DropProducers() { s.idmp = nil }
 
-// Expired reports whether the message of an entry or position is too old at now, by the time of the entry.
-//
-// Deprecated: use MessageExpired, which also handles IDs that are ahead of the clock.
-func (s *Stream) Expired(id ID, now int64) bool { return s.MessageExpired(ID{Ms: id.Ms}, now) }
-
 // MessageExpired reports whether the message at a position is too old at now.
 func (s *Stream) MessageExpired(at ID, now int64) bool {
 	since := cmp.Or(at.Seq>>counterBits, at.Ms)

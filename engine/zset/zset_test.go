@@ -10,7 +10,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -338,12 +337,12 @@ func TestBytesPerMember(t *testing.T) {
 	}
 }
 
-func TestFillGivesTheSameSet(t *testing.T) {
+func TestStagingGivesTheSameSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for _, n := range []int{0, 1, leafCap - 1, leafCap, leafCap + 1, 500, leafCap*innerCap + 1, leafCap * innerCap * 2, 20000} {
 		for _, shuffled := range []bool{false, true} {
 			set, filled := New().Sorted, New()
-			var blocks []dict.Entry
+			var stage []func()
 			for i := range n {
 				m, s := fmt.Appendf(nil, "member %06d", i), float64(r.IntN(n/3+1))-float64(n/6)
 				switch r.IntN(10) {
@@ -355,12 +354,15 @@ func TestFillGivesTheSameSet(t *testing.T) {
 					s = math.Inf(1 - 2*r.IntN(2))
 				}
 				set.Set(m, s)
-				blocks = append(blocks, NewEntry(m, s))
+				stage = append(stage, func() { filled.Stage(m, s) })
 			}
 			if shuffled {
-				r.Shuffle(n, func(i, j int) { blocks[i], blocks[j] = blocks[j], blocks[i] })
+				r.Shuffle(n, func(i, j int) { stage[i], stage[j] = stage[j], stage[i] })
 			}
-			filled.Fill(blocks)
+			for _, add := range stage {
+				add()
+			}
+			filled.Index()
 			if err := filled.Check(); err != nil {
 				t.Fatal(err)
 			}

@@ -124,7 +124,7 @@ func TestRewrittenFile(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	old := "# first\nHZ 10\n\ntimeout 1\nhz 20\nuser bob off\n"
-	if err := WriteFile(path, changed.Rewrite(old, []string{"user bob on\n"})); err != nil {
+	if err := WriteFile(path, rewrite(t, changed, old, "user bob on\n")); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(path)
@@ -214,7 +214,7 @@ func TestIncludedFiles(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	table.Timeout = 5
-	write("redis.conf", string(table.Rewrite("hz 20\ntimeout 1\nsave 9 9\ninclude part*.conf\nhz 30\n", nil)))
+	write("redis.conf", string(rewrite(t, table, "hz 20\ntimeout 1\nsave 9 9\ninclude part*.conf\nhz 30\n")))
 	if table, err = read(); err != nil || values(table) != "30 5 4 9 9 8 8" {
 		t.Error(values(table), err)
 	}
@@ -230,4 +230,15 @@ func TestIncludedFiles(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
+}
+
+// rewrite returns what CONFIG REWRITE makes of the file old.
+func rewrite(t *testing.T, table *Table, old string, users ...string) []byte {
+	var s Sources
+	s.parse(old, "the file", fromMainFile, nil)
+	text, err := s.Edit(old, (*Table).Give).Text(table, users)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
 }

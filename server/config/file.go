@@ -29,15 +29,6 @@ func ReadFile(path string) ([]Setting, error) {
 	return s.Settings(), err
 }
 
-// ReadText returns the settings of a text in redis.conf syntax. source says in errors where it comes from.
-//
-// Deprecated: Use [Sources.AddText].
-func ReadText(text, source string) ([]Setting, error) {
-	var s Sources
-	err := s.AddText(text, source)
-	return s.Settings(), err
-}
-
 // splitLines decodes a configuration file.
 func splitLines(text string) (lines []string, _ error) {
 	for line, err := range textfile.NewLines(strings.NewReader(text)).All() {
@@ -47,15 +38,6 @@ func splitLines(text string) (lines []string, _ error) {
 		lines = append(lines, line)
 	}
 	return lines, nil
-}
-
-// Expand returns the settings in the files that an "include" option names. It returns any other option as it is.
-//
-// Deprecated: Use [Sources.AddOption].
-func Expand(option Setting) ([]Setting, error) {
-	var s Sources
-	err := s.AddOption(option)
-	return s.Settings(), err
 }
 
 // Give sets a parameter at start.

@@ -198,20 +198,3 @@ func (s *Sources) After(text []byte) []Setting {
 	}
 	return next.Settings()
 }
-
-// Rewrite returns the configuration file old with the present values, and with users in place of its "user" and
-// "rename-command" lines. It reads the files that old includes.
-//
-// Deprecated: Use [Sources.Edit], which knows what those files said at start.
-func (t *Table) Rewrite(old string, users []string) []byte {
-	var s Sources
-	s.parse(old, "the file", fromMainFile, nil) // Edit deals with bad lines
-	d := s.Edit(old, (*Table).Give)
-	for i, line := range d.lines {
-		if v, _ := parseLine(line.text, ""); v.Name == "rename-command" {
-			d.lines[i].text = ""
-		}
-	}
-	text, _ := d.Text(t, users) // only an option can cause an error
-	return text
-}
