@@ -24,6 +24,7 @@ import (
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/ldb"
 )
 
 func (a *App) debugCommand() *cli.Command {
@@ -213,7 +214,7 @@ func (d *debugScreen) run(script ...string) error {
 		}
 		goesOn := slices.Contains([]string{"s", "step", "n", "next", "c", "continue", "abort"}, words[0])
 		lines, err := d.ask(words...)
-		if words[0] == "inspect" && len(lines) == 1 && strings.Contains(lines[0], "Unknown Redis Lua debugger command") {
+		if words[0] == "inspect" && len(lines) == 1 && lines[0] == ldb.UnknownCommand {
 			words[0] = "eval" // Redis's, which does not see local variables
 			lines, err = d.ask(words...)
 		}
@@ -272,7 +273,7 @@ func (d *debugScreen) ask(words ...string) ([]string, error) {
 	}
 	var lines []string
 	for _, e := range v.Elems {
-		if e.Text == "<endsession>" {
+		if e.Text == ldb.EndSession {
 			d.ended = true
 			continue
 		}
@@ -287,9 +288,10 @@ func (d *debugScreen) stopped(said []string) {
 		fmt.Fprint(d.Out, termtext.ClearScreen(), d.title)
 	}
 	for _, line := range said {
-		d.failed = d.failed || strings.HasPrefix(line, "* Stopped at ") && strings.Contains(line, "stop reason = error")
+		d.failed = d.failed || stoppedFor(line, ldb.ReasonError)
 		heading := d.lines.origins != nil && line == d.lines.name(d.lines.current)+":"
-		if !heading && !strings.HasPrefix(line, "->") && !strings.Contains(line, "stop reason = step over") {
+		current := strings.HasPrefix(line, ldb.MarkCurrent) || strings.HasPrefix(line, ldb.MarkCurrentBreakpoint)
+		if !heading && !current && !stoppedFor(line, ldb.ReasonStep) {
 			fmt.Fprintln(d.Out, line)
 		}
 	}
@@ -306,9 +308,15 @@ func (d *debugScreen) stopped(said []string) {
 	d.show(variables)
 }
 
+// stoppedFor reports whether a line of the debugger announces a stop with this reason.
+func stoppedFor(line, reason string) bool {
+	place, why, _ := strings.Cut(line, ldb.Reason)
+	return strings.HasPrefix(place, ldb.Stopped) && strings.HasPrefix(why, reason)
+}
+
 func (d *debugScreen) show(lines []string) {
 	for _, line := range lines {
-		line = strings.TrimPrefix(strings.TrimPrefix(line, "<value> "), "<retval> ")
+		line = strings.TrimPrefix(strings.TrimPrefix(line, ldb.Value), ldb.ReturnValue)
 		if !strings.HasPrefix(line, "(for ") { // Lua's own variables of a loop
 			fmt.Fprintln(d.Out, line)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/scripting/ldb"
 )
 
 // debugLines translates between the lines of the server and those of the files. The zero value changes nothing.
@@ -21,10 +22,19 @@ type debugLines struct {
 
 // The texts of the debugger that have a line number.
 var (
-	listedLine  = regexp.MustCompile(`(?s)^(->#|-> |  #|   )(\d{3,}|\d\d |\d  ) (.*)$`)
-	stoppedLine = regexp.MustCompile(`(?s)^(\* Stopped at |<debug> line )(\d+)([,:].*)$`)
+	listedLine = regexp.MustCompile(`(?s)^` + oneOf(ldb.MarkNone, ldb.MarkCurrent, ldb.MarkBreakpoint, ldb.MarkCurrentBreakpoint) +
+		`(\d{3,}|\d\d |\d  ) (.*)$`)
+	stoppedLine = regexp.MustCompile(`(?s)^` + oneOf(ldb.Stopped, ldb.DebugLine) + `(\d+)([,:].*)$`)
 	chunkLine   = regexp.MustCompile(`\buser_(?:script|function):(\d+)`)
 )
+
+// oneOf returns a group that matches any of the texts.
+func oneOf(texts ...string) string {
+	for i, text := range texts {
+		texts[i] = regexp.QuoteMeta(text)
+	}
+	return "(" + strings.Join(texts, "|") + ")"
+}
 
 // learn reads the map from the debugger's listing of the whole source.
 func (d *debugLines) learn(listing []string) {
@@ -64,7 +74,7 @@ func (d *debugLines) translate(said []string) (lines []string) {
 	for _, line := range said {
 		if m := stoppedLine.FindStringSubmatch(line); m != nil {
 			line = m[1] + d.place(m[2]) + m[3]
-			if strings.HasPrefix(line, "*") {
+			if strings.HasPrefix(line, ldb.Stopped) {
 				d.current = d.at(m[2]).File
 			}
 		} else if m := listedLine.FindStringSubmatch(line); m != nil {

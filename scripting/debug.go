@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/ldb"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -224,7 +225,7 @@ func (dbg *debugger) runSession(console Console, sync bool, src string, run func
 func (d *session) end() {
 	if !d.ended {
 		d.ended = true
-		d.log("<endsession>")
+		d.log(ldb.EndSession)
 		d.flush()
 	}
 }
@@ -232,7 +233,7 @@ func (d *session) end() {
 // newLine is the line hook, which the VM calls before each new line.
 func (d *session) newLine(c *lua.Call) int {
 	d.line = c.State().CurrentRow()
-	reason := "step over"
+	reason := ldb.ReasonStep
 	switch {
 	case d.breakpoint:
 		reason = "redis.breakpoint() called"
@@ -255,7 +256,7 @@ func (d *session) atError(c *lua.Call, err lua.Value) {
 	if d.ended || len(frames) == 0 {
 		return
 	}
-	reason := "error: " + clip(d.dbg.thrownText(err), keptErrorText)
+	reason := ldb.ReasonError + clip(d.dbg.thrownText(err), keptErrorText)
 	if lib := d.dbg.loader.libraryWith(frames[0].Function()); lib != nil && !frames[0].Hooked {
 		reason += " (library " + lib.name + ")"
 	}
@@ -270,7 +271,7 @@ func (d *session) pause(c *lua.Call, reason string) {
 	d.paused = true
 	defer func() { d.paused = false }()
 	d.step, d.breakpoint, d.late = false, false, false
-	d.log("* Stopped at " + strconv.Itoa(d.line) + ", stop reason = " + reason)
+	d.log(ldb.Stopped + strconv.Itoa(d.line) + ldb.Reason + reason)
 	d.logSource(d.line)
 	d.flush()
 	d.dbg.unmetered(func() { d.converse(c) })
@@ -348,7 +349,7 @@ func (dbg *debugger) log(c *lua.Call) int {
 		return 0
 	}
 	w := &valueWriter{d: d, limit: maxValue}
-	w.text("<debug> line " + strconv.Itoa(d.line) + ": ")
+	w.text(ldb.DebugLine + strconv.Itoa(d.line) + ": ")
 	for i := 1; i <= c.N(); i++ {
 		if i > 1 {
 			w.text(", ")

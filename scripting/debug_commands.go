@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/ldb"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -17,8 +18,6 @@ const maxBreakpoints = 64
 
 // minMaxlen is the lowest limit that maxlen sets.
 const minMaxlen = 60
-
-const errorDebugCommand = "<error> Unknown Redis Lua debugger command or wrong number of arguments."
 
 // do carries out one command. It returns true if the command resumes the script.
 func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
@@ -71,7 +70,7 @@ func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
 		}
 		fallthrough
 	default:
-		d.log(errorDebugCommand)
+		d.log(ldb.UnknownCommand)
 	}
 	return false
 }
@@ -104,10 +103,10 @@ func (d *session) setMaxlen(args []string) {
 		}
 	}
 	if d.maxlen == 0 {
-		d.log("<value> replies are unlimited.")
+		d.log(ldb.Value + "replies are unlimited.")
 		return
 	}
-	d.log("<value> replies are truncated at " + strconv.Itoa(d.maxlen) + " bytes.")
+	d.log(ldb.Value + "replies are truncated at " + strconv.Itoa(d.maxlen) + " bytes.")
 }
 
 // setBreakpoints is break [line ...]. A line sets a breakpoint, its negative removes it, and 0 removes all.
@@ -190,7 +189,7 @@ func (d *session) evalWith(c *lua.Call, before, code string, args ...lua.Value) 
 	v, ok := c.PCall(f, args...)
 	switch {
 	case ok:
-		d.logValue("<retval> ", v)
+		d.logValue(ldb.ReturnValue, v)
 	case v.IsString() || v.IsNumber():
 		d.log("<error> " + luaarg.PlainText(v))
 	default:
@@ -219,19 +218,19 @@ func (d *session) printVariable(c *lua.Call, name string) {
 	for _, f := range c.Frames() {
 		for n, v := range f.Locals {
 			if n == name {
-				d.logValue("<value> ", v)
+				d.logValue(ldb.Value, v)
 				return
 			}
 		}
 	}
 	for _, v := range d.outerVariables(c) {
 		if v.name == name {
-			d.logValue("<value> ", v.value)
+			d.logValue(ldb.Value, v.value)
 			return
 		}
 	}
 	if v := d.dbg.state.Global(name); (name == "KEYS" || name == "ARGV") && v.IsTable() {
-		d.logValue("<value> ", v)
+		d.logValue(ldb.Value, v)
 		return
 	}
 	d.log("No such variable.")
@@ -243,12 +242,12 @@ func (d *session) printLocals(c *lua.Call) {
 	any := false
 	if frames := c.Frames(); len(frames) > 0 {
 		for n, v := range frames[0].Locals {
-			d.logValue("<value> "+n+" = ", v)
+			d.logValue(ldb.Value+n+" = ", v)
 			any = true
 		}
 		for n, v := range frames[0].Function().Upvalues {
 			if d.dbg.playback != nil && !v.IsFunction() {
-				d.logValue("<value> "+n+" = ", v)
+				d.logValue(ldb.Value+n+" = ", v)
 				any = true
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/module"
+	"github.com/evald/evald/scripting/ldb"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -30,14 +31,14 @@ func (d *session) logSource(line int) {
 	if line >= 1 && line <= len(d.source) {
 		text = d.source[line-1]
 	}
-	mark := "   "
+	mark := ldb.MarkNone
 	switch here, stop := line == d.line, d.isBreakpoint(line); {
 	case here && stop:
-		mark = "->#"
+		mark = ldb.MarkCurrentBreakpoint
 	case here:
-		mark = "-> "
+		mark = ldb.MarkCurrent
 	case stop:
-		mark = "  #"
+		mark = ldb.MarkBreakpoint
 	}
 	number := strconv.Itoa(line)
 	for len(number) < 3 {
