@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -130,7 +129,7 @@ const errTimeoutReply command.Error = "ERR module.block: the reply for on_timeou
 // encodeTimeout converts a reply now, so that no Lua value outlives the run. It borrows the end of the client's output.
 func (ms *modules) encodeTimeout(out command.Buffered, v lua.Value) []byte {
 	o := &ms.run.output
-	o.Draft = output.Begin(out)
+	o.Draft = command.BeginDraft(out)
 	ms.host.reply(struct{ command.Reply }{out}, v, 0) // wrapped, so that an error does not count as the call's reply
 	if len(o.Bytes()) > maxTimeoutReply {
 		ms.state.Stop(errTimeoutReply)

@@ -4,7 +4,6 @@ package scripting
 
 import (
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -12,8 +11,8 @@ import (
 // string a million times. So the reply counts for the script's memory limit, and other clients are served
 // while it is written.
 type replyDraft struct {
-	output.Draft     // not begun if the caller is a script: its values are counted anyway
-	held         int // bytes counted for it by Keyspace.Hold
+	command.Draft     // not begun if the caller is a script: its values are counted anyway
+	held          int // bytes counted for it by Keyspace.Hold
 }
 
 const (
@@ -27,11 +26,11 @@ func (r *Runtime) deliver(c *lua.Call) {
 		d.end()
 	}
 	if w, ok := r.run.out.(command.Buffered); ok {
-		r.run.output.Draft = output.Begin(w)
+		r.run.output.Draft = command.BeginDraft(w)
 	}
 	r.reply(r.run.out, c.Arg(1), 0)
 	// The buffer may have room beyond the limit. The server would then drop the reply of a script that has succeeded.
-	if o := &r.run.output; o.Begun() && len(o.Bytes()) >= output.Small && r.run.out.Full(0) {
+	if o := &r.run.output; o.Begun() && len(o.Bytes()) >= command.SmallOutput && r.run.out.Full(0) {
 		r.state.Stop(errOutput)
 	}
 }

@@ -3,7 +3,7 @@ package server
 import (
 	"strings"
 
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/resp"
 )
@@ -215,7 +215,7 @@ func (l *clients) flushAll() {
 }
 
 // keepOutput is the largest output buffer that a connection keeps when it is empty.
-const keepOutput = output.Small
+const keepOutput = command.SmallOutput
 
 // outputAhead is how much output a client may leave unread before its next command waits. The loop still receives from it,
 // because many clients send everything before they read, and the command runs anyway once input exceeds output. So a

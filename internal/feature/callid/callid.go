@@ -10,7 +10,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
 )
 
 const (
@@ -135,12 +134,12 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 	}
 
 	place := placeOf(c.Args)
-	written, touches, messages := output.Begin(out), t.KS.UnitTouches(), t.Messages()
+	written, touches, messages := command.BeginDraft(out), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
 		return err // safe to run again; a record would make every cache hit wait for the disk
 	}
-	failure := output.Begin(out)
+	failure := command.BeginDraft(out)
 	if err != nil {
 		out.Error(err.Error())
 	}

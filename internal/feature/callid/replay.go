@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 func replay(out command.Buffered, proto int, stored []byte) error {
 	if len(stored) > 0 && proto == out.Proto() {
 		if !out.Full(len(stored)) {
-			output.Begin(out).Append(stored)
+			command.BeginDraft(out).Append(stored)
 		}
 		return nil
 	}
@@ -40,7 +39,7 @@ func convert(out command.Buffered, v reply.Value) {
 	case v.Kind == '=':
 		out.BulkString(v.Text[min(len(v.Text), len("txt:")):])
 	case strings.IndexByte("+-:", v.Kind) >= 0:
-		output.Begin(out).Append(append([]byte{v.Kind}, v.Text+"\r\n"...))
+		command.BeginDraft(out).Append(append([]byte{v.Kind}, v.Text+"\r\n"...))
 	default:
 		out.BulkString(v.Text)
 	}

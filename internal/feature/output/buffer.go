@@ -18,12 +18,10 @@ package output
 import (
 	"slices"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/bigcopy"
 	"github.com/evald/evald/server/resp"
 )
-
-// Small is the largest capacity that a buffer keeps when everything has been sent.
-const Small = 16 << 10
 
 // A Buffer is the output of one client. The zero value is empty.
 type Buffer struct {
@@ -129,11 +127,11 @@ func (b *Buffer) Sent(n int) {
 func (b *Buffer) Compact() {
 	switch sent, left := int(b.sent-b.base), b.Unsent(); {
 	case left == 0:
-		if cap(b.w.Buf) > Small {
+		if cap(b.w.Buf) > command.SmallOutput {
 			b.w.Release()
 		}
 		b.w.Buf, b.base = b.w.Buf[:0], b.sent
-	case sent > left && sent > Small:
+	case sent > left && sent > command.SmallOutput:
 		bigcopy.Copy(b.w.Buf, b.w.Buf[sent:])
 		b.w.Buf, b.base = b.w.Buf[:left], b.sent
 	}

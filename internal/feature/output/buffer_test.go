@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/testseed"
 )
 
@@ -28,7 +29,7 @@ type model struct {
 }
 
 func (m *model) text() []byte {
-	return bytes.Repeat([]byte{byte(m.rng.Int())}, 1+m.rng.IntN([]int{3, 40, Small}[m.rng.IntN(3)]))
+	return bytes.Repeat([]byte{byte(m.rng.Int())}, 1+m.rng.IntN([]int{3, 40, command.SmallOutput}[m.rng.IntN(3)]))
 }
 
 func (m *model) add(p piece) {
@@ -103,7 +104,7 @@ func (m *model) prefix() {
 }
 
 func (m *model) send() {
-	n := min(len(m.Sendable()), m.rng.IntN(2*Small))
+	n := min(len(m.Sendable()), m.rng.IntN(2*command.SmallOutput))
 	m.Sent(n)
 	for n > 0 {
 		p := &m.pieces[0]

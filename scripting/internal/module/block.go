@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
@@ -51,7 +50,7 @@ func (f *Frame) Block() command.Block {
 	b := command.Block{Wait: f.wait, RetryAt: f.retryAt, Timeout: command.Reply.Nil}
 	if encoded := f.TimeoutReply; encoded != nil {
 		b.TimeoutShowsData = true
-		b.Timeout = func(r command.Reply) { output.Begin(r.(command.Buffered)).Append(encoded) }
+		b.Timeout = func(r command.Reply) { command.BeginDraft(r.(command.Buffered)).Append(encoded) }
 	}
 	for _, k := range f.keys {
 		b.Keys = append(b.Keys, k.name)

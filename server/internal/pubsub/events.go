@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
 )
 
 // Events turns keyspace events into messages.
@@ -77,7 +77,7 @@ func (ev *Events) sendFields(payload []byte) {
 	if len(payload) > prefix {
 		ev.send(payload[:len(payload)-1])
 	}
-	if cap(payload) <= output.Small {
+	if cap(payload) <= command.SmallOutput {
 		ev.payload = payload
 	}
 }

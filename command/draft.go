@@ -1,20 +1,19 @@
-package output
+package command
 
-import (
-	"strconv"
+import "strconv"
 
-	"github.com/evald/evald/command"
-)
+// SmallOutput is the largest capacity that a client's output buffer keeps when everything has been sent.
+const SmallOutput = 16 << 10
 
-// A Draft is what the running command has written since Begin. It is for handlers, which have the Writer and not its Buffer. It stays
-// valid until the command ends, because Compact waits for that.
+// A Draft is what the running command has written since BeginDraft. It stays valid until the command ends, because the server does not
+// compact an output buffer before that.
 type Draft struct {
 	buf  *[]byte
 	from int
 }
 
-// Begin starts a Draft at the end of the output.
-func Begin(r command.Buffered) Draft {
+// BeginDraft starts a Draft at the end of the output.
+func BeginDraft(r Buffered) Draft {
 	buf := r.Buffer()
 	return Draft{buf, len(*buf)}
 }
