@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/internal/datatype/jsondoc"
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/luajson"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -151,7 +152,7 @@ func (e *event) read(c *lua.Call, call rawText, v trigger.Value) int {
 	if !doc.Exists() {
 		return c.Return1(lua.Bool(false))
 	}
-	w := jsondoc.LuaWriter{State: c.State(), Continue: func(n int) bool { c.Steps(readSteps(n)); return true }}
+	w := luajson.Writer{State: c.State(), Continue: func(n int) bool { c.Steps(readSteps(n)); return true }}
 	return c.Return1(w.Value(doc))
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/scripting/internal/luajson"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -38,7 +39,7 @@ func (r *Runtime) jsonAPI() *lua.Table {
 	add("number", jsonNumber)
 	add("encode", jsonEncode)
 	add("decode", jsonDecode)
-	s.SetField(t, "null", jsondoc.LuaNull())
+	s.SetField(t, "null", luajson.Null())
 	return t
 }
 
@@ -109,7 +110,7 @@ func firstNumber(t *lua.Table) lua.Value {
 
 // convert runs inside the command, where exceeding the memory limit must not raise an error.
 func (f jsonFunction) convert(r *Runtime, results []jsondoc.Value) lua.Value {
-	w := jsondoc.LuaWriter{State: r.state, Continue: func(n int) bool {
+	w := luajson.Writer{State: r.state, Continue: func(n int) bool {
 		r.opt.KS.YieldPoint(n)
 		return r.run.sink.room(n)
 	}}
@@ -125,7 +126,7 @@ func (f jsonFunction) convert(r *Runtime, results []jsondoc.Value) lua.Value {
 }
 
 func jsonArg(c *lua.Call, i int) jsondoc.Value {
-	v, err := jsondoc.FromLua(c, c.CheckAny(i))
+	v, err := luajson.FromLua(c, c.CheckAny(i))
 	if err != nil {
 		c.ArgError(i, err.Error())
 	}
@@ -140,10 +141,10 @@ func parseJSONArg(c *lua.Call) jsondoc.Value {
 	return v
 }
 
-func jsonEncode(c *lua.Call) int { return c.Return1(jsonArg(c, 1).LuaText(c)) }
+func jsonEncode(c *lua.Call) int { return c.Return1(c.NewString(jsonArg(c, 1).TextInScript(c))) }
 
 func jsonDecode(c *lua.Call) int {
-	w := jsondoc.LuaWriter{State: c.State(), Continue: func(n int) bool {
+	w := luajson.Writer{State: c.State(), Continue: func(n int) bool {
 		c.Steps(4 + n/64)
 		return true
 	}}
@@ -155,18 +156,18 @@ func jsonArray(c *lua.Call) int {
 	if c.Has(1) {
 		t = c.CheckTable(1)
 	}
-	if t.Readonly() || t.Metatable() != nil && jsondoc.TableKind(t) != jsondoc.Array {
+	if t.Readonly() || t.Metatable() != nil && luajson.TableKind(t) != jsondoc.Array {
 		c.ArgError(1, "the table is read-only or has another metatable")
 	}
 	if t.Metatable() == nil {
-		c.State().SetMetatable(t, jsondoc.NewMetatable(c.State(), jsondoc.Array, 0))
+		c.State().SetMetatable(t, luajson.NewMetatable(c.State(), jsondoc.Array, 0))
 	}
 	return c.Return1(lua.TableValue(t))
 }
 
 func jsonIsArray(c *lua.Call) int {
 	v := c.CheckAny(1)
-	return c.Return1(lua.Bool(v.IsTable() && jsondoc.TableKind(v.Table()) == jsondoc.Array))
+	return c.Return1(lua.Bool(v.IsTable() && luajson.TableKind(v.Table()) == jsondoc.Array))
 }
 
 func jsonNumber(c *lua.Call) int {
@@ -175,5 +176,5 @@ func jsonNumber(c *lua.Call) int {
 	if !v.IsNumber() {
 		c.ArgError(1, "not the text of a number")
 	}
-	return c.Return1(jsondoc.ExactNumber(c.State(), v))
+	return c.Return1(luajson.ExactNumber(c.State(), v))
 }

@@ -14,7 +14,6 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/scripting/lua"
 )
 
 // TypeName is what TYPE replies for a document.
@@ -279,7 +278,7 @@ func (v Value) depth(p pacer) int {
 // pacer lets the server preempt long work. The zero value does nothing.
 type pacer struct {
 	ks     *engine.Keyspace // inside a command
-	script *lua.Call        // inside a Lua function
+	script Script           // inside a Lua function
 }
 
 // yield accounts for one value of n bytes. It can raise engine.Conflict, or stop the script.
