@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/quote"
 )
 
 // scriptFlags are the flags that a script or function declares.
@@ -60,7 +61,7 @@ func splitShebang(src string) (h header, body string, ok bool) {
 	if end < 0 || src[end] == 0 {
 		return header{unended: true}, "", true
 	}
-	words, ok := splitQuoted(src[:end])
+	words, ok := quote.Words(src[:end])
 	if !ok {
 		return header{unbalanced: true}, "", true
 	}
@@ -73,67 +74,6 @@ func splitShebang(src string) (h header, body string, ok bool) {
 		h.options = append(h.options, headerOption{name, value, w})
 	}
 	return h, src[end:], true
-}
-
-// The characters that end a word of a shebang, and those that may stand between words.
-const (
-	wordEnds = " \t\r"
-	blanks   = wordEnds + "\v\f"
-)
-
-// splitQuoted splits a line into words as Redis does. A quoted part, "..." with escapes or '...', may begin
-// anywhere in a word, and ends the word. ok is false if a quote does not end. Every turn of the loop shortens
-// the line.
-func splitQuoted(line string) (words []string, ok bool) {
-	for {
-		line = strings.TrimLeft(line, blanks)
-		if line == "" {
-			return words, true
-		}
-		n := strings.IndexAny(line, wordEnds+"\"'")
-		if n < 0 {
-			n = len(line)
-		}
-		word := line[:n]
-		if line = line[n:]; line != "" && (line[0] == '"' || line[0] == '\'') {
-			part, size := unquote(line)
-			if line = line[size:]; size == 0 || line != "" && !strings.Contains(blanks, line[:1]) {
-				return nil, false
-			}
-			word += string(part)
-		}
-		words = append(words, word)
-	}
-}
-
-// unquote reads the quoted text at the start of s. size is its length in s, quotes included, or 0 if the
-// quote does not end.
-func unquote(s string) (part []byte, size int) {
-	quote := s[0]
-	for i := 1; i < len(s); i++ {
-		c := s[i]
-		switch {
-		case c == quote:
-			return part, i + 1
-		case c != '\\' || i+1 == len(s) || quote == '\'' && s[i+1] != '\'':
-			part = append(part, c)
-			continue
-		}
-		i++
-		if quote == '"' && s[i] == 'x' && i+2 < len(s) {
-			if b, err := strconv.ParseUint(s[i+1:i+3], 16, 8); err == nil {
-				part = append(part, byte(b))
-				i += 2
-				continue
-			}
-		}
-		if at := strings.IndexByte("nrtba", s[i]); quote == '"' && at >= 0 {
-			part = append(part, "\n\r\t\b\a"[at])
-		} else {
-			part = append(part, s[i])
-		}
-	}
-	return nil, 0
 }
 
 // scriptLimits are the flags and limits that a script declares. A limit only counts if it is lower than the

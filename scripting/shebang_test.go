@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/testutil/testwait"
 )
@@ -51,7 +52,7 @@ func within(limit time.Duration, what string, f func()) {
 // checkShebang holds what is true of every shebang: reading it ends, and what is read is no more than what was there.
 func checkShebang(t *testing.T, line string) {
 	within(testwait.Timeout, fmt.Sprintf("%.100q", line), func() {
-		words, _ := splitQuoted(line)
+		words, _ := quote.Words(line)
 		size := 0
 		for _, w := range words {
 			size += len(w)

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/transport"
-	"github.com/evald/evald/server/resp"
 )
 
 type testSink struct {
@@ -33,7 +33,7 @@ func TestInternalClient(t *testing.T) {
 	submit := func(lines ...string) {
 		s.Do(func() {
 			for _, line := range lines {
-				words, _ := resp.SplitWords([]byte(line))
+				words, _ := quote.Split(nil, []byte(line))
 				c.in.Feed(appendCall(nil, words...))
 				c.in.Keep()
 			}

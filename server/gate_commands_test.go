@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/transport"
-	"github.com/evald/evald/server/resp"
 )
 
 // A gateProbe is a server whose commits become durable only in sync. Its methods run on the loop.
@@ -70,7 +70,7 @@ func (p gateProbe) take(c *conn) (text string, turn uint64) {
 }
 
 func (p gateProbe) do(c *conn, line string) (text string, turn uint64) {
-	args, _ := resp.SplitWords([]byte(line))
+	args, _ := quote.Split(nil, []byte(line))
 	return p.call(c, args...)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/server/resp"
+	"github.com/evald/evald/engine/quote"
 )
 
 // TestUnitsTooLargeAreUndone: the whole script or transaction goes, also what would have been within the limit.
@@ -173,7 +173,7 @@ func TestALongPipelineIsManyTurns(t *testing.T) {
 		one := "EVAL \"for i = 1, 10 do redis.call('SET', KEYS[1] .. i, string.rep('x', 100000)) end return KEYS[1]\" 1 k"
 		var all strings.Builder
 		for i := range scripts {
-			words, _ := resp.SplitWords([]byte(one + strconv.Itoa(i)))
+			words, _ := quote.Split(nil, []byte(one+strconv.Itoa(i)))
 			fmt.Fprintf(&all, "*%d\r\n", len(words))
 			for _, word := range words {
 				fmt.Fprintf(&all, "$%d\r\n%s\r\n", len(word), word)

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/server/resp"
 )
 
 // pausing is a server whose loop the test takes the part of, with a clock of the test's and a few clients.
@@ -39,7 +39,7 @@ func (p *pausing) client() *conn {
 
 // send gives c one command, which runs unless c is stopped.
 func (p *pausing) send(c *conn, line string) {
-	words, ok := resp.SplitWords([]byte(line))
+	words, ok := quote.Split(nil, []byte(line))
 	if !ok {
 		p.t.Fatal(line)
 	}

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/server/resp"
 )
 
 // await polls a condition on the event loop.
@@ -77,7 +77,7 @@ func dialNet(t *testing.T, addr string) net.Conn {
 // send sends a command given as one line.
 func (w *wire) send(line string) {
 	w.t.Helper()
-	words, ok := resp.SplitWords([]byte(line))
+	words, ok := quote.Split(nil, []byte(line))
 	if !ok {
 		w.t.Fatalf("bad line %q", line)
 	}

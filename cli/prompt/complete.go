@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -34,7 +35,7 @@ func typedWords(line string) (words []string, last string, start int) {
 			}
 		case c == '"' || c == '\'':
 			open = c
-		case reply.IsBlank(c):
+		case quote.IsBlank(c):
 			start = i + 1
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/server/resp"
+	"github.com/evald/evald/engine/quote"
 )
 
 // Deleted is the only rule of a "user" line that cancels the line of an included file.
@@ -86,20 +86,11 @@ func (v Setting) Arguments() []string {
 	if len(v.Words) != 1 {
 		return v.Words
 	}
-	words, ok := splitWords(v.Words[0])
+	words, ok := quote.Words(v.Words[0])
 	if !ok || v.Name == "user" || v.Name == "maxmemory-protect" || v.Name == "sentinel-master-names" {
 		return strings.Fields(v.Words[0])
 	}
 	return words
-}
-
-// splitWords splits a line at the spaces outside quotes. ok is false if the quotes are unbalanced.
-func splitWords(line string) (words []string, ok bool) {
-	split, ok := resp.SplitWords([]byte(line))
-	for _, word := range split {
-		words = append(words, string(word))
-	}
-	return words, ok
 }
 
 // parseLine returns the setting on a line of a file. Its name is empty for a comment or a blank line.
@@ -108,7 +99,7 @@ func parseLine(line, where string) (Setting, error) {
 	if line == "" || line[0] == '#' {
 		return Setting{}, nil
 	}
-	words, ok := splitWords(line)
+	words, ok := quote.Words(line)
 	switch {
 	case !ok || len(words) == 0:
 		return Setting{}, fmt.Errorf("%s: unbalanced quotes", where)

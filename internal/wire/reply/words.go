@@ -4,7 +4,6 @@ package reply
 
 import (
 	"errors"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/engine/quote"
@@ -21,70 +20,12 @@ var errQuotes = errors.New("Invalid argument(s)")
 // Words cuts a line into arguments, which blanks separate. "..." takes the escapes \n \r \t \a \b \xHH \c,
 // '...' takes only \'. A blank must follow a closing quote.
 func Words(line string) ([]string, error) {
-	var args []string
-	for i := 0; ; {
-		for i < len(line) && IsBlank(line[i]) {
-			i++
-		}
-		if i == len(line) {
-			return args, nil
-		}
-		var arg []byte
-		for i < len(line) && !IsBlank(line[i]) {
-			c := line[i]
-			if c != '"' && c != '\'' {
-				arg = append(arg, c)
-				i++
-				continue
-			}
-			text, next, ok := quoted(line, i)
-			if !ok || next < len(line) && !IsBlank(line[next]) {
-				return nil, errQuotes
-			}
-			arg = append(arg, text...)
-			i = next
-		}
-		args = append(args, string(arg))
+	words, ok := quote.Words(line)
+	if !ok {
+		return nil, errQuotes
 	}
+	return words, nil
 }
-
-// quoted reads the quoted text that opens at line[i] and returns where it ends.
-func quoted(line string, i int) (text []byte, next int, ok bool) {
-	q := line[i]
-	for i++; i < len(line); i++ {
-		c := line[i]
-		switch {
-		case c == q:
-			return text, i + 1, true
-		case c != '\\' || i+1 == len(line) || q == '\'' && line[i+1] != '\'':
-			text = append(text, c)
-		case q == '\'':
-			i++
-			text = append(text, '\'')
-		default:
-			if i+3 < len(line) && line[i+1] == 'x' {
-				if n, err := strconv.ParseUint(line[i+2:i+4], 16, 8); err == nil {
-					text = append(text, byte(n))
-					i += 3
-					continue
-				}
-			}
-			i++
-			text = append(text, unescape(line[i]))
-		}
-	}
-	return nil, 0, false
-}
-
-func unescape(c byte) byte {
-	if i := strings.IndexByte("nrtab", c); i >= 0 {
-		return "\n\r\t\a\b"[i]
-	}
-	return c
-}
-
-// IsBlank reports whether c separates words.
-func IsBlank(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
 // Line joins words so that Words splits them again.
 func Line(words []string) string {
