@@ -214,7 +214,7 @@ func TestSplitClosesSentinelClients(t *testing.T) {
 	c.mu.Lock()
 	s := c.nodes[1].server
 	c.mu.Unlock()
-	s.Do((*shardHost)(s).Split)
+	s.Do(s.closeSentinel)
 	if got, err := w.next(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("after the split: got %q, %v; want a closed connection", got, err)
 	}

@@ -63,6 +63,21 @@ func (s *Server) listenSentinel() error {
 	return nil
 }
 
+// closeSentinel closes the port and its connections when other shards get slots: a Sentinel client can use only one primary.
+func (s *Server) closeSentinel() {
+	if s.sentinel == nil {
+		return
+	}
+	s.opts.Log.Info("Closing the Sentinel port: several shards own slots")
+	s.listeners.CloseSentinel()
+	for _, c := range slices.Clone(s.clients.all) {
+		if c.kind == sentinelClient {
+			s.clients.close(c)
+		}
+	}
+	s.sentinel = nil
+}
+
 // remoteAddr implements sentinel.Sentinel.Address.
 func remoteAddr(c command.Client) netip.Addr {
 	addr, _ := netip.AddrFromSlice(c.(*conn).remote)

@@ -4,84 +4,64 @@ package server
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/transport"
 )
 
-// replicationHost adds to the methods that shards use too.
-type replicationHost struct {
-	*shardHost
+func (s *Server) openReplication() {
+	clients := &replicationClients{ks: s.ks, acks: &s.acks, acl: &s.acl, clients: &s.clients, hub: &s.hub, monitors: &s.monitors,
+		preempt: &s.preempt, pushes: &s.pushes, running: &s.running, waits: &s.waits, newConn: s.newConn}
+	loop := &replicationLoop{hostLoop: s.hostLoop(), memory: &s.memory, paused: &s.paused, scripts: &s.scripts}
+	s.repl.Open(&replication.Host{Config: s.config, Clock: &s.clock, Log: s.opts.Log, KS: s.ks, Env: &s.env, Certs: s.tls.active,
+		Triggers: &s.triggers, RedisVersion: RedisVersion, Loop: loop, Store: s.hostStore(), Group: s.hostGroup(), Clients: clients})
+}
+
+// replicationLoop implements replication.Loop.
+type replicationLoop struct {
+	*hostLoop
+	memory  *memoryUse
+	paused  *pauser
+	scripts **scripting.Runtime // set later
+}
+
+func (h *replicationLoop) PauseWrites() (resume func()) { return h.paused.interpose(never) }
+func (h *replicationLoop) UsedMemory() int64            { return h.memory.used() }
+func (h *replicationLoop) Libraries() []byte            { return (*h.scripts).DumpLibraries() }
+
+// replicationClients implements replication.Clients.
+type replicationClients struct {
+	ks       *engine.Keyspace
+	acks     *replicaAcks
+	acl      *accounts
+	clients  *clients
+	hub      *hub
+	monitors *monitors
+	preempt  *preemption
+	pushes   *outbox
+	running  *running
+	waits    *waits
+	newConn  func() *conn
+
 	primary *conn // runs the commands of a primary
 }
 
-func (s *Server) openReplication() {
-	h := &replicationHost{shardHost: (*shardHost)(s)}
-	s.repl.Open(&replication.Host{Config: s.config, Clock: &s.clock, Log: s.opts.Log, KS: s.ks, Env: &s.env, Certs: s.tls.active,
-		Triggers: &s.triggers, RedisVersion: RedisVersion, Loop: h, Store: h, Group: h, Clients: h})
+func (h *replicationClients) ConnOf(c command.Client) replication.Conn {
+	return (*replicaConn)(c.(*conn))
 }
+func (h *replicationClients) Acknowledged()   { h.acks.serve() }
+func (h *replicationClients) Mark() int       { return h.pushes.list.len() }
+func (h *replicationClients) Unwind(mark int) { h.pushes.drop(mark) }
 
-func (h *replicationHost) PauseWrites() (resume func()) { return h.paused.interpose(never) }
-func (h *replicationHost) Libraries() []byte            { return h.scripts.DumpLibraries() }
-
-func (h *replicationHost) CommitNow()            { h.server().commit() }
-func (h *replicationHost) Freeze() (thaw func()) { return h.freezer.freeze() }
-func (h *replicationHost) CommitWaits() bool     { return h.freezer.holdsTurn() }
-func (h *replicationHost) FlushAhead() func()    { return flushAhead(h.store) }
-
-func (h *replicationHost) NewestTurn() uint64 {
-	if h.gate.enabled && h.ks.TurnTouched() {
-		return h.ks.Turn()
-	}
-	return h.commits.newest
-}
-
-func (h *replicationHost) CommitIfLarge() {
-	if h.ks.TurnBytes() > turnLimit {
-		h.CommitNow()
-	}
-}
-
-// snapshotStore is a Store that can read its rows as of the turns handed over so far, once these are durable.
-type snapshotStore interface {
-	ReadCommitted(read func(engine.RowScanner) error) error
-}
-
-func (h *replicationHost) RowReader() (func(func(engine.RowScanner) error) error, error) {
-	switch store := h.store.(type) {
-	case nil:
-		return nil, nil
-	case rowStore:
-		return store.ReadRows, nil
-	case snapshotStore:
-		return store.ReadCommitted, nil
-	}
-	return nil, h.store.Sync()
-}
-
-func (h *replicationHost) InCluster() bool               { return h.member.inCluster() }
-func (h *replicationHost) GoodFollowers() int            { return h.member.goodReplicas() }
-func (h *replicationHost) RaftRole(x *command.Ctx) error { return h.member.role(x) }
-func (h *replicationHost) RaftInfo(b *strings.Builder)   { h.member.infoReplication(b) }
-
-func (h *replicationHost) Replayable(spec *command.Spec, args [][]byte) error {
-	return h.shards.Replayable(spec, args)
-}
-
-func (h *replicationHost) ConnOf(c command.Client) replication.Conn { return (*replicaConn)(c.(*conn)) }
-func (h *replicationHost) Acknowledged()                            { h.acks.serve() }
-func (h *replicationHost) Mark() int                                { return h.pushes.list.len() }
-func (h *replicationHost) Unwind(mark int)                          { h.pushes.drop(mark) }
-
-func (h *replicationHost) ShowSnapshot(replica replication.Conn) {
+func (h *replicationClients) ShowSnapshot(replica replication.Conn) {
 	h.monitors.snapshot((*conn)(replica.(*replicaConn)), h.preempt.depth)
 }
 
-func (h *replicationHost) UnblockWriters() {
+func (h *replicationClients) UnblockWriters() {
 	for _, c := range slices.Clone(h.clients.all) {
 		if w := c.wait.block; w != nil && mayWrite(w.spec, w.args) {
 			h.waits.fail(w, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
@@ -91,13 +71,13 @@ func (h *replicationHost) UnblockWriters() {
 }
 
 // CollectMessages subscribes a closed connection, whose messages are queued and rolled back like any others, but never sent.
-func (h *replicationHost) CollectMessages(on bool) {
+func (h *replicationClients) CollectMessages(on bool) {
 	if h.hub.replicas = nil; on {
 		h.hub.replicas = &conn{flags: closed, transport: transport.None{}}
 	}
 }
 
-func (h *replicationHost) EachMessage(visit func(kind string, channel, payload []byte)) {
+func (h *replicationClients) EachMessage(visit func(kind string, channel, payload []byte)) {
 	for i := range h.pushes.list.len() {
 		if m := h.pushes.list.at(i); m.c == h.hub.replicas {
 			visit(m.kind, m.channel, m.payload)
@@ -105,9 +85,9 @@ func (h *replicationHost) EachMessage(visit func(kind string, channel, payload [
 	}
 }
 
-func (h *replicationHost) BeginReplay(primary string, db int) replication.Conn {
+func (h *replicationClients) BeginReplay(primary string, db int) replication.Conn {
 	if h.primary == nil {
-		h.primary = h.server().newConn()
+		h.primary = h.newConn()
 		h.primary.setUser(h.acl.NewDefaultUser(), true) // with all permissions, which SORT BY needs
 	}
 	h.primary.DB, h.primary.Addr = h.ks.DB(db), primary
@@ -115,7 +95,7 @@ func (h *replicationHost) BeginReplay(primary string, db int) replication.Conn {
 	return (*replicaConn)(h.primary)
 }
 
-func (h *replicationHost) EndReplay() {
+func (h *replicationClients) EndReplay() {
 	h.running.client = nil
 	h.primary.out.Free()
 }

@@ -9,9 +9,12 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/pubsub"
+	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/transport"
@@ -19,9 +22,12 @@ import (
 
 // openShards runs once the keyspace and the configuration exist.
 func (s *Server) openShards() {
-	h := (*shardHost)(s)
+	clients := &shardClients{ks: s.ks, clients: &s.clients, hub: &s.hub, live: &s.live, member: &s.member, paused: &s.paused, repl: &s.repl,
+		router: &s.router, tracked: &s.tracked, waits: &s.waits, ownUnit: s.ownUnit, serveStream: s.serveStream, split: s.closeSentinel}
+	shared := &shardShared{config: s.config, acl: &s.acl, clients: &s.clients, member: &s.member, scripts: &s.scripts}
 	s.shards.Open(sharding.Host{KS: s.ks, Env: &s.env, Config: s.config, Clock: &s.clock, Log: s.opts.Log, Indexes: &s.indexes,
-		Random: s.opts.Random, Mesh: s.opts.Shard, Loop: h, Store: h, Group: h, Clients: h, Shared: h})
+		Random: s.opts.Random, Mesh: s.opts.Shard, Loop: s.hostLoop(), Store: s.hostStore(), Group: s.hostGroup(), Clients: clients,
+		Shared: shared})
 	if s.opts.Shard == nil || s.opts.Shard.Options().Replicated {
 		s.config.Find("cluster-announce-ip").NoEffect = "only unreplicated shards announce it"
 	}
@@ -85,7 +91,7 @@ func (s *Server) runAcrossShards(c *conn, x *command.Ctx, from output.Mark) {
 
 func (s *Server) replyLater(c *conn, x *command.Ctx, work func() ([]byte, error)) {
 	silent := c.Replies.Silent()
-	_ = (*shardHost)(s).Later(x, func() ([]byte, error) { // fails only in transactions and scripts
+	_ = s.waits.inBackground(x, func() ([]byte, error) { // fails only in transactions and scripts
 		if reply, err := work(); !silent {
 			return reply, err
 		}
@@ -124,66 +130,39 @@ func (p *shardPublisher) Send(b []byte) (int, error) {
 
 func (p *shardPublisher) Close(bool) { p.conn = nil }
 
-// shardHost implements the interfaces of sharding.Host, where its methods are described.
-type shardHost Server
+// shardClients implements sharding.Clients, where its methods are described.
+type shardClients struct {
+	ks      *engine.Keyspace
+	clients *clients
+	hub     *hub
+	live    *liveQueries
+	member  *member
+	paused  *pauser
+	repl    *replication.Replicator
+	router  *router
+	tracked *tracker
+	waits   *waits
 
-func (h *shardHost) server() *Server { return (*Server)(h) }
-
-func (h *shardHost) Unit(f func()) bool    { return h.server().ownUnit(f) }
-func (h *shardHost) Units() uint64         { return h.running.units }
-func (h *shardHost) Preempted() bool       { return h.preempt.depth > 0 }
-func (h *shardHost) Tick()                 { h.server().tick() }
-func (h *shardHost) TurnBegan() int64      { return h.turnBegan }
-func (h *shardHost) Fail(err error)        { h.ending.err, h.ending.stopped = err, true }
-func (h *shardHost) Leaving() bool         { return h.ending.leaving }
-func (h *shardHost) Wake()                 { h.server().Wake() }
-func (h *shardHost) Post(f func())         { h.inbox.post(f) }
-func (h *shardHost) Done() <-chan struct{} { return h.ending.done }
-
-func (h *shardHost) Persistent() bool        { return h.store != nil }
-func (h *shardHost) Committed() uint64       { return h.commits.newest }
-func (h *shardHost) Durable() uint64         { return h.gate.durable }
-func (h *shardHost) Synced(turn uint64) bool { return h.server().slowDisk.synced(turn) }
-func (h *shardHost) Frozen() bool            { return h.freezer.active() }
-func (h *shardHost) WriteError() error       { return h.disk.err }
-func (h *shardHost) UsedMemory() int64       { return h.server().memory.used() }
-
-func (h *shardHost) Commit() {
-	if !h.freezer.holdsTurn() {
-		h.server().commit()
-	}
+	ownUnit     func(func()) bool
+	serveStream func(net.Conn, func(*conn) bool)
+	split       func()
 }
 
-func (h *shardHost) Checkpoint(dir string, done func(error)) {
-	h.freezer.checkpoint(h.store.Checkpoint, dir, done)
+func (h *shardClients) Route(x *command.Ctx) error { return h.router.redirect(x) }
+func (h *shardClients) SlotOf(spec *command.Spec, args [][]byte) int {
+	return h.router.slotOf(spec, args)
 }
-
-func (h *shardHost) View() *cluster.View                  { return h.member.view }
-func (h *shardHost) Leads() bool                          { return h.member.leads }
-func (h *shardHost) Fresh() bool                          { return h.member.fresh(h.config.ReplicaMaxLag) }
-func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().leadership.transfer(to, done) }
-func (h *shardHost) Transferring() bool                   { return h.member.handover != nil }
-func (h *shardHost) FailingOver() bool                    { return h.repl.FailingOver() }
-
-func (h *shardHost) CatchUp() func(done func()) {
-	store := h.member.store
-	if h.member.leads {
-		return nil
-	}
-	return func(done func()) { store.ReadIndex(func(bool) { done() }) }
-}
-
-func (h *shardHost) Route(x *command.Ctx) error                   { return h.router.redirect(x) }
-func (h *shardHost) SlotOf(spec *command.Spec, args [][]byte) int { return h.router.slotOf(spec, args) }
-func (h *shardHost) SlotOfTransaction(c sharding.Client) int {
+func (h *shardClients) SlotOfTransaction(c sharding.Client) int {
 	return h.router.slotOfAll(c.(*conn).Tx.Queued)
 }
-func (h *shardHost) Unpark()                             { h.router.unpark() }
-func (h *shardHost) Pause(until int64)                   { h.paused.pause(until, false) }
-func (h *shardHost) Unpause()                            { h.paused.unpause() }
-func (h *shardHost) Paused() (until int64, ended uint64) { return h.paused.asked.until, h.paused.ended }
+func (h *shardClients) Unpark()           { h.router.unpark() }
+func (h *shardClients) Pause(until int64) { h.paused.pause(until, false) }
+func (h *shardClients) Unpause()          { h.paused.unpause() }
+func (h *shardClients) Paused() (until int64, ended uint64) {
+	return h.paused.asked.until, h.paused.ended
+}
 
-func (h *shardHost) Moved(client sharding.Client, slot int, to *cluster.Node) error {
+func (h *shardClients) Moved(client sharding.Client, slot int, to *cluster.Node) error {
 	c := client.(*conn)
 	if to == nil {
 		return h.router.moved(c, slot)
@@ -191,15 +170,20 @@ func (h *shardHost) Moved(client sharding.Client, slot int, to *cluster.Node) er
 	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, h.member.topologyFor(c).HostFor(to), h.member.topologyFor(c).PortFor(to)))
 }
 
-func (h *shardHost) Later(x *command.Ctx, work func() ([]byte, error)) error {
-	return h.waits.later(x, func(done func([]byte, error)) {
+func (h *shardClients) Later(x *command.Ctx, work func() ([]byte, error)) error {
+	return h.waits.inBackground(x, work)
+}
+
+// inBackground blocks the client of x, and replies what work returns on a goroutine of its own.
+func (w *waits) inBackground(x *command.Ctx, work func() ([]byte, error)) error {
+	return w.later(x, func(done func([]byte, error)) {
 		go func() { done(work()) }()
 	})
 }
 
 // Accept serves a process that speaks as in cluster_proxy_handshake.go.
-func (h *shardHost) Accept(nc net.Conn) {
-	h.server().serveStream(nc, func(c *conn) bool {
+func (h *shardClients) Accept(nc net.Conn) {
+	h.serveStream(nc, func(c *conn) bool {
 		c.kind, c.peer.forwarded, c.in.Unauthenticated = newPeer, true, false
 		h.clients.add(c)
 		return true
@@ -207,7 +191,7 @@ func (h *shardHost) Accept(nc net.Conn) {
 }
 
 // SlotsChanged runs on the leader and on followers.
-func (h *shardHost) SlotsChanged(gone func(key string) bool) {
+func (h *shardClients) SlotsChanged(gone func(key string) bool) {
 	h.repl.EndStream("the shard's slots have changed")
 	h.live.slotsChanged(gone)
 	if gone == nil {
@@ -221,45 +205,42 @@ func (h *shardHost) SlotsChanged(gone func(key string) bool) {
 			h.router.park(c, h.waits.suspend(c))
 		}
 	}
-	h.Unit(func() {
+	h.ownUnit(func() {
 		h.ks.SawAll()
 		h.tracked.invalidateSlots(gone)
 	})
 	h.hub.RemoveShardChannels(gone, h.clients.wrote)
 }
 
-func (h *shardHost) Split() {
-	if h.sentinel == nil {
-		return
-	}
-	h.opts.Log.Info("Closing the Sentinel port: several shards own slots")
-	h.listeners.CloseSentinel()
-	for _, c := range slices.Clone(h.clients.all) {
-		if c.kind == sentinelClient {
-			h.clients.close(c)
-		}
-	}
-	h.sentinel = nil
+func (h *shardClients) Split() { h.split() }
+
+// shardShared implements sharding.Shared.
+type shardShared struct {
+	config  *config.Table
+	acl     *accounts
+	clients *clients
+	member  *member
+	scripts **scripting.Runtime // set later
 }
 
-func (h *shardHost) SharesParameter(p *config.Parameter) bool { return h.member.sharesWithShards(p) }
-func (h *shardHost) FlushScripts()                            { h.scripts.FlushScripts() }
+func (h *shardShared) SharesParameter(p *config.Parameter) bool { return h.member.sharesWithShards(p) }
+func (h *shardShared) FlushScripts()                            { (*h.scripts).FlushScripts() }
 
-func (h *shardHost) DefaultUser() (rules string, inFile bool) {
+func (h *shardShared) DefaultUser() (rules string, inFile bool) {
 	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile("default")
 }
 
-func (h *shardHost) LoadACLFile() error              { return h.acl.LoadFile() }
-func (h *shardHost) ReconcileUsers(ownsCatalog bool) { h.acl.Reconcile(ownsCatalog) }
+func (h *shardShared) LoadACLFile() error              { return h.acl.LoadFile() }
+func (h *shardShared) ReconcileUsers(ownsCatalog bool) { h.acl.Reconcile(ownsCatalog) }
 
-func (h *shardHost) Updated(full bool) {
-	h.scripts.Changed()
+func (h *shardShared) Updated(full bool) {
+	(*h.scripts).Changed()
 	if full {
 		h.acl.Protect()
 	}
 }
 
-func (h *shardHost) Admitted() {
+func (h *shardShared) Admitted() {
 	for _, c := range h.clients.all {
 		if c.User == h.acl.DefaultUser {
 			c.setUser(c.User, c.User.Open() && !h.acl.isProtectedFrom(c))
