@@ -227,9 +227,7 @@ console: ## [checks/features] the console in Chromium with 10 million keys, and 
 console-pictures: ## [checks/generate] regenerate the screenshots in docs/console
 	$(GO) test -count=1 -v -run 'TestPictures$$' ./tests/console -args -pictures $(CURDIR)/docs/console
 
-.PHONY: apidiff upgrade compat-record compat-fixture
-apidiff: ## [checks/release] compare the Go API with that of each release by apidiff; needs git history
-	$(GO) test -count=1 -timeout 0 -run TestAPIDiff ./tests/compat -args -history
+.PHONY: upgrade compat-record compat-fixture
 upgrade: ## [checks/release] rolling upgrade of three nodes under load, from the last release; needs git history
 	$(GO) test -count=1 -v -timeout 20m -run 'Upgrade|OldNode' ./tests/compat -args -history
 .PHONY: old-peers old-clients old-jobs

@@ -1,16 +1,12 @@
-// The Go tools of make lint and make apidiff. To update one: go get -modfile=.ci/tools.mod -tool PACKAGE@VERSION
+// The Go tools of make lint. To update one: go get -modfile=.ci/tools.mod -tool PACKAGE@VERSION
 module github.com/evald/evald
 
 go 1.26.0
 
-tool (
-	golang.org/x/exp/cmd/apidiff
-	honnef.co/go/tools/cmd/staticcheck
-)
+tool honnef.co/go/tools/cmd/staticcheck
 
 require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect
-	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/mod v0.44.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect

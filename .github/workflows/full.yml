@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # make apidiff builds earlier releases
+          fetch-depth: 0 # the tests of upgrades build the last release
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: .ci/full

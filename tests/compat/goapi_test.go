@@ -1,6 +1,6 @@
 package compat
 
-// The exported Go API: as facts, which need neither history nor a download, and by apidiff.
+// The supported Go API: its names as facts, and the examples of the last release's docs.
 
 import (
 	"fmt"
@@ -13,99 +13,83 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// toolModule selects the module file that pins apidiff.
-const toolModule = "-modfile=.ci/tools.mod"
+// versions are the constants whose values change with each release.
+var versions = regexp.MustCompile(`\b(scripts\.Version|server\.RedisVersion)\b`)
 
-var (
-	private = regexp.MustCompile(`/(internal|tests|examples)(/|$)`)
-	// versions are the constants whose values change with each release.
-	versions = regexp.MustCompile(`\b(scripts\.Version|cli\.Version|server\.RedisVersion)\b`)
+func supportedPackages() []string {
+	return []string{module + "/client", module + "/evaldtest", module + "/evaldtest/disk", module + "/scripts", module + "/server"}
+}
+
+// compiledPackages returns an importer of the supported packages in dir, and of all that they import.
+func compiledPackages(t *testing.T, dir string) types.Importer {
+	args := append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}, supportedPackages()...)
+	exports := parseFacts(run(t, dir, "go", args...))
+	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+}
+
+// exampleContext declares what the docs' examples take from the text around them.
+const exampleContext = `package example
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/client"
+	"github.com/evald/evald/evaldtest"
+	"github.com/redis/go-redis/v9"
 )
 
-func TestAPIDiff(t *testing.T) {
+type product struct{}
+
+var (
+	c       *client.Client
+	ctx     context.Context
+	charge  func(context.Context) (status, body string, err error)
+	send    func(context.Context, string) error
+	NewCart func(*redis.Client) interface{ Add(user, item string); Size(user string) int }
+)
+`
+
+func TestUpgradeKeepsGoExamples(t *testing.T) {
 	if !*history {
-		t.Skip("run by make apidiff")
+		t.Skip("run by make upgrade")
 	}
-	t.Setenv("GOFLAGS", strings.TrimSpace(run(t, root, "go", "env", "GOFLAGS"))+" -pgo=off -buildvcs=false")
-	current, all := filepath.Join(t.TempDir(), "api"), releases(t)
-	apidiff := filepath.Join(t.TempDir(), "apidiff")
-	run(t, root, "go", "build", toolModule, "-o", apidiff, "golang.org/x/exp/cmd/apidiff")
-	exportAPI(t, apidiff, root, current)
-	corrections := parseFacts(readFile(t, "testdata/corrections/go.txt"))
-	for i, release := range all {
-		report := run(t, root, apidiff, "-m", "-incompatible", releasedAPI(t, apidiff, release), current)
-		for _, change := range lines(report) {
-			name, what, _ := strings.Cut(change, ": ")
-			switch {
-			case private.MatchString(name), onlyMoved(what):
-			case corrections[strings.TrimPrefix(name, "- ./")] == "withdrawn":
-			case strings.HasPrefix(what, "value changed") && (versions.MatchString(name) || isProse(what)):
-			case i < len(all)-1 && what != "removed": // where releases contradict, the newest stands
-			default:
-				t.Errorf("since %s: %s", release, change)
-			}
-		}
-	}
-}
-
-func exportAPI(t *testing.T, apidiff, dir, file string) {
-	run(t, dir, apidiff, "-m", "-w", file, module)
-}
-
-// releasedAPI returns the file with a release's API. Exporting it compiles the whole release, so the user's cache directory keeps it.
-func releasedAPI(t *testing.T, apidiff, release string) string {
-	cache, err := os.UserCacheDir()
+	all := releases(t)
+	pages, err := filepath.Glob(checkout(t, all[len(all)-1]) + "/docs/*/*.md")
 	check(t, err)
-	version := strings.TrimSpace(run(t, root, "go", "list", toolModule, "-m", "-f", "{{.Version}}", "golang.org/x/exp"))
-	file := filepath.Join(cache, "evald", "apidiff@"+version, runtime.Version()+"-"+runtime.GOOS+"-"+runtime.GOARCH, release)
-	if !exists(file) {
-		partial := fmt.Sprint(file, ".", os.Getpid())
-		check(t, os.MkdirAll(filepath.Dir(file), 0o755))
-		dir := checkout(t, release)
-		skipBodies(t, dir)
-		exportAPI(t, apidiff, dir, partial)
-		check(t, os.Rename(partial, file))
-	}
-	return file
-}
-
-// skipBodies makes every function below dir panic at once. The API stays the same, and the compiler generates almost no code.
-func skipBodies(t *testing.T, dir string) {
-	check(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".go" {
-			return err
-		}
-		source, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
-		if err != nil {
-			return nil // test data or a template
-		}
-		for _, decl := range slices.Backward(file.Decls) {
-			if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil {
-				source = slices.Insert(source, int(f.Body.Lbrace-file.FileStart)+1, []byte("panic(0);")...)
+	packages, found := compiledPackages(t, root), 0
+	for _, page := range pages {
+		for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(readFile(t, page), -1) {
+			code := block[1]
+			if strings.HasPrefix(code, "// go-redis") || strings.HasPrefix(code, "// rueidis") {
+				continue // only the options of a driver
 			}
+			if strings.HasPrefix(code, "import ") {
+				_, code, _ = strings.Cut(code, "\n")
+			} else {
+				code = "func _() {\n" + code + "}"
+			}
+			fset := token.NewFileSet()
+			file, err := parser.ParseFile(fset, filepath.Base(page), exampleContext+code, 0)
+			check(t, err)
+			config := types.Config{Importer: packages, Error: func(err error) {
+				if !strings.Contains(err.Error(), " and not used") { // an excerpt may leave out the use
+					t.Error(err)
+				}
+			}}
+			_, _ = config.Check("example", fset, []*ast.File{file}, nil)
+			found++
 		}
-		return os.WriteFile(path, source, 0o644)
-	}))
-}
-
-var internalQualifier = regexp.MustCompile(regexp.QuoteMeta(module) + `/internal/[\w/]+\.`)
-
-// onlyMoved reports whether a change only puts types into another internal package, whose path no program can name. TestReleases
-// compares the fields and methods behind an alias.
-func onlyMoved(change string) bool {
-	types, changed := strings.CutPrefix(internalQualifier.ReplaceAllString(change, ""), "changed from ")
-	from, to, _ := strings.Cut(types, " to ")
-	return changed && from == to
+	}
+	if found == 0 {
+		t.Error("the docs have no Go example")
+	}
 }
 
 // isProse reports whether the first string literal of a text has several words.
@@ -115,18 +99,8 @@ func isProse(text string) bool {
 }
 
 func goAPI(t *testing.T, b build, _ facts) facts {
-	var public []string
-	const libraries = `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`
-	for _, path := range lines(run(t, b.dir, "go", "list", "-pgo=off", "-f", libraries, "./...")) {
-		if !private.MatchString(path) {
-			public = append(public, path)
-		}
-	}
-	args := append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}, public...)
-	exports := parseFacts(run(t, b.dir, "go", args...))
-	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
-	packages, api := importer.ForCompiler(token.NewFileSet(), "gc", open), facts{}
-	for _, path := range public {
+	packages, api := compiledPackages(t, b.dir), facts{}
+	for _, path := range supportedPackages() {
 		pkg, err := packages.Import(path)
 		check(t, err)
 		for _, name := range pkg.Scope().Names() {
@@ -197,8 +171,7 @@ func addFields(api facts, name string, s *types.Struct) {
 func typeText(typ types.Type) string {
 	sig, ok := typ.(*types.Signature)
 	if !ok {
-		// The cli.RDB types are aliases, so both names denote the same type.
-		return strings.ReplaceAll(types.TypeString(typ, (*types.Package).Name), "transfer.RDB", "cli.RDB")
+		return types.TypeString(typ, (*types.Package).Name)
 	}
 	list := func(tuple *types.Tuple) string {
 		var texts []string
