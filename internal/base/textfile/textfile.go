@@ -4,16 +4,15 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const byteOrderMark = "\ufeff"
@@ -21,7 +20,7 @@ const byteOrderMark = "\ufeff"
 // The errors of decoding.
 var (
 	ErrBinary = errors.New("the file is binary, UTF-32, or UTF-16 without a byte order mark: save it as UTF-8")
-	ErrUTF16  = errors.New("the file is not valid UTF-16: save it as UTF-8")
+	ErrUTF16  = errors.New("the file is not valid UTF-16, or has the replacement character U+FFFD: save it as UTF-8")
 )
 
 // Error adds a place to an error, for tools that point at it. The message is that of Err, which names the place itself.
@@ -71,104 +70,28 @@ func ToLF(text string) string { return strings.NewReplacer("\r\n", "\n", "\r", "
 func Normalize(text string) string { return strings.ReplaceAll(ToLF(text), "\n"+byteOrderMark, "\n") }
 
 // NewReader is Decode for a stream. It never waits for input beyond the end of a line, and reads none before the first Read.
-func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReader(r)} }
-
-type reader struct {
-	in      *bufio.Reader
-	started bool
-	err     error // of the start
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, &strict{Transformer: unicode.BOMOverride(transform.Nop)})
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if !r.started {
-		r.started, r.err = true, r.start()
-	}
-	if r.err != nil {
-		return 0, r.err
-	}
-	return r.in.Read(p)
+// strict fails where its decoder has produced something other than the file's text.
+type strict struct {
+	transform.Transformer
+	read, written int64
 }
 
-// start detects the encoding, and skips byte order marks.
-func (r *reader) start() error {
-	head, err := r.peek(2)
-	switch head {
-	case "\xff\xfe":
-		r.in = bufio.NewReader(&utf16Reader{in: r.in, order: binary.LittleEndian})
-	case "\xfe\xff":
-		r.in = bufio.NewReader(&utf16Reader{in: r.in, order: binary.BigEndian})
+func (s *strict) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	// The decoder waits for the first 3 bytes, but the answer to a prompt may be shorter.
+	shortLine := s.read == 0 && len(src) < len(byteOrderMark) && bytes.ContainsAny(src, "\r\n")
+	nDst, nSrc, err = s.Transformer.Transform(dst, src, atEOF || shortLine)
+	text := dst[:nDst]
+	if s.written < 2 && bytes.IndexByte(text[:min(nDst, 2-int(s.written))], 0) >= 0 {
+		return 0, 0, ErrBinary
 	}
-	for err == nil {
-		if head, err = r.peek(len(byteOrderMark)); head != byteOrderMark {
-			break
-		}
-		_, err = r.in.Discard(len(head))
+	// The decoder replaces invalid input by U+FFFD. Bytes that it has only copied may be anything.
+	if i := bytes.Index(text, []byte("\ufffd")); i >= 0 && !bytes.HasSuffix(src[:nSrc], text) {
+		return i, 0, ErrUTF16
 	}
-	switch {
-	case strings.Contains(head[:min(2, len(head))], "\x00"):
-		return ErrBinary
-	case err == io.EOF && head != "":
-		r.in = bufio.NewReader(strings.NewReader(head)) // a terminal reports its end only once
-		return nil
-	}
-	return err
-}
-
-// peek returns the next n bytes, or fewer if they end a line and no more have arrived.
-func (r *reader) peek(n int) (string, error) {
-	var head []byte
-	var err error
-	for len(head) < n && err == nil && (len(head) < r.in.Buffered() || !bytes.ContainsAny(head, "\r\n")) {
-		head, err = r.in.Peek(len(head) + 1)
-	}
-	return string(head), err
-}
-
-// utf16Reader converts to UTF-8. Unlike x/text's decoder, it refuses bad input instead of replacing it.
-type utf16Reader struct {
-	in    *bufio.Reader
-	order binary.ByteOrder
-	unit  [2]byte
-	out   bytes.Buffer
-	err   error // follows out
-}
-
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	const longest = 4 // bytes of a character; with fewer, next might wait
-	for u.err == nil && (u.out.Len() == 0 || u.out.Len() < len(p) && u.in.Buffered() >= longest) {
-		var c rune
-		if c, u.err = u.next(); u.err == nil {
-			u.out.WriteRune(c)
-		}
-	}
-	if u.out.Len() == 0 {
-		return 0, u.err
-	}
-	return u.out.Read(p)
-}
-
-func (u *utf16Reader) next() (rune, error) {
-	first, err := u.nextUnit()
-	if err != nil || !utf16.IsSurrogate(first) {
-		return first, err
-	}
-	second, err := u.nextUnit()
-	if err != nil && err != io.EOF {
-		return 0, err
-	}
-	if c := utf16.DecodeRune(first, second); c != utf8.RuneError {
-		return c, nil
-	}
-	return 0, ErrUTF16
-}
-
-func (u *utf16Reader) nextUnit() (rune, error) {
-	switch _, err := io.ReadFull(u.in, u.unit[:]); err {
-	case nil:
-		return rune(u.order.Uint16(u.unit[:])), nil
-	case io.ErrUnexpectedEOF:
-		return 0, ErrUTF16
-	default:
-		return 0, err
-	}
+	s.read, s.written = s.read+int64(nSrc), s.written+int64(nDst)
+	return nDst, nSrc, err
 }

@@ -90,6 +90,15 @@ func TestRefused(t *testing.T) {
 	}
 }
 
+func TestBytesPassUnchanged(t *testing.T) {
+	want := strings.Repeat("ab\x00\xff\xfe\ufffd\xe9", 2000)
+	for _, data := range []string{want, byteOrderMark + want} {
+		if got, err := Decode([]byte(data)); got != want || err != nil {
+			t.Errorf("Decode(%.20q) = %.20q, %v; want %.20q", data, got, err, want)
+		}
+	}
+}
+
 // A program that writes a line and waits for the answer sends nothing more.
 func TestNoReadBeyondALine(t *testing.T) {
 	for _, want := range []string{"", "c", "PING", "😀"} {
