@@ -14,6 +14,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -39,8 +41,9 @@ var (
 // conn is a connection of a session's user.
 type conn struct {
 	net.Conn
-	in *bufio.Reader
-	db int
+	in    *bufio.Reader
+	db    int
+	chars []byte // appendText's buffer
 }
 
 // connect opens a connection and logs in.
@@ -209,7 +212,7 @@ func (x *conn) appendReply(out []byte, depth int) ([]byte, error) {
 	}
 	text := func(b []byte) error {
 		for chunk := range slices.Chunk(b, 16<<10) {
-			out = appendText(out, chunk)
+			out = x.appendText(out, chunk)
 			if len(out) > maxReply {
 				return errTooLong
 			}
@@ -241,20 +244,14 @@ func (x *conn) appendReply(out []byte, depth int) ([]byte, error) {
 	return nil, errors.New("the server's reply is not RESP2")
 }
 
-// appendText writes bytes as as many characters of a JSON string.
-func appendText(out, text []byte) []byte {
-	const hex = "0123456789abcdef"
+// appendText writes bytes as as many characters of a JSON string, without its quotes.
+func (x *conn) appendText(out, text []byte) []byte {
+	x.chars = x.chars[:0]
 	for _, b := range text {
-		switch {
-		case b == '"' || b == '\\':
-			out = append(out, '\\', b)
-		case b < ' ' || b == 0x7f:
-			out = append(out, '\\', 'u', '0', '0', hex[b>>4], hex[b&15])
-		default:
-			out = utf8.AppendRune(out, rune(b))
-		}
+		x.chars = utf8.AppendRune(x.chars, rune(b))
 	}
-	return out
+	quoted, _ := jsontext.AppendQuote(out, x.chars) // fails only for invalid UTF-8
+	return append(quoted[:len(out)], quoted[len(out)+1:len(quoted)-1]...)
 }
 
 // toBytes turns characters into the bytes that they stand for. It reports whether all of them stand for one.

@@ -116,7 +116,7 @@ func (c restClient) events(path string) func(want string) {
 func TestRESTFormat(t *testing.T) {
 	c, _, _ := startREST(t, nil)
 	c.starts("/", `["SET", "k", "a\"\u00e9\n\ud83d\ude00", "EX", 100]`, `200 {"result":"OK"}`)
-	c.starts("/get/k", "", `200 {"result":"a\"é\u000a😀"}`)
+	c.starts("/get/k", "", `200 {"result":"a\"é\n😀"}`)
 	c.starts("/set/a%2Fb?EX=100&NX", "\xff\x00", `200 {"result":"OK"}`)
 	c.starts("/", `["MGET", "a/b", "none"]`, "200 {\"result\":[\"\ufffd\\u0000\",null]}")
 	c.starts("/", `["INCRBY", "n", 9223372036854775807]`, `200 {"result":9223372036854775807}`)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // chunkSize is a multiple of 3, so that chunks of base64 need no padding.
@@ -184,25 +186,16 @@ func (x *exchange) flushIfLong() {
 
 // putString adds a JSON string. A byte that is not UTF-8 becomes U+FFFD.
 func (x *exchange) putString(s []byte) {
-	const hex = "0123456789abcdef"
+	const step = chunkSize / len(`\u0000`) // at most a chunk once it is escaped
 	x.put(`"`)
 	for len(s) > 0 {
-		plain := 0
-		for plain < min(len(s), chunkSize) && s[plain] >= ' ' && s[plain] < utf8.RuneSelf && s[plain] != '"' && s[plain] != '\\' {
-			plain++
+		n := min(len(s), step)
+		for n < min(len(s), step+utf8.UTFMax) && !utf8.RuneStart(s[n]) { // splits no character
+			n++
 		}
-		if x.out, s = append(x.out, s[:plain]...), s[plain:]; len(s) == 0 {
-			break
-		}
-		r, size := utf8.DecodeRune(s)
-		switch s = s[size:]; {
-		case r == '"', r == '\\':
-			x.out = append(x.out, '\\', byte(r))
-		case r < ' ':
-			x.out = append(x.out, '\\', 'u', '0', '0', hex[r>>4], hex[r&15])
-		default:
-			x.out = utf8.AppendRune(x.out, r)
-		}
+		quoted, _ := jsontext.AppendQuote(x.out, s[:n]) // the error reports the replaced bytes
+		x.out = append(quoted[:len(x.out)], quoted[len(x.out)+1:len(quoted)-1]...)
+		s = s[n:]
 		x.flushIfLong()
 	}
 	x.put(`"`)
