@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // finding is something wrong, in words that somebody on call understands at once.
@@ -312,11 +314,4 @@ func number(n float32) string {
 	return fmt.Sprintf("%.0f", n)
 }
 
-func size(bytes float64) string {
-	unit := 0
-	for bytes >= 1024 && unit < 4 {
-		bytes /= 1024
-		unit++
-	}
-	return fmt.Sprintf("%.3g %s", bytes, [...]string{"bytes", "KB", "MB", "GB", "TB"}[unit])
-}
+func size(bytes float64) string { return humanize.IBytes(uint64(max(0, bytes))) }

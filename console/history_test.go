@@ -90,11 +90,11 @@ func TestFindings(t *testing.T) {
 		}, ""},
 		{"full memory", func(int) *reading {
 			return figures(time.Time{}, "maxmemory:1048576", "used_memory:1000000", "maxmemory_policy:noeviction")
-		}, "95 % of the memory of 1 MB is used. Writes will be refused when it is full."},
+		}, "95 % of the memory of 1.0 MiB is used. Writes will be refused when it is full."},
 		{"eviction", func(i int) *reading {
 			return figures(time.Time{}, "maxmemory:1048576", fmt.Sprint("evicted_keys:", i*10))
 		},
-			"Keys are evicted at 5.0 per second: the data no longer fits in 1 MB."},
+			"Keys are evicted at 5.0 per second: the data no longer fits in 1.0 MiB."},
 		{"full disk", func(int) *reading { return figures(time.Time{}, "store_refusing_writes:1") },
 			"Writes are refused: the disk is nearly full. Delete keys or old backups, and writes resume by themselves."},
 		{"stalled commits", func(int) *reading {

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/evald/evald/internal/base/slots"
 )
 
@@ -123,9 +125,9 @@ func sum(plan []*Move) (all Move) {
 }
 
 func (m Move) size() string {
-	return fmt.Sprintf("%d slots, %d keys, %s", m.Slots.Len(), m.Keys, megabytes(m.Bytes))
+	return fmt.Sprintf("%d slots, %d keys, %s", m.Slots.Len(), m.Keys, byteSize(m.Bytes))
 }
 
 func (m Move) String() string { return fmt.Sprintf("shard %d -> shard %d: %s", m.From, m.To, m.size()) }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/(1<<20)) }
+func byteSize(n int64) string { return humanize.IBytes(uint64(max(0, n))) }

@@ -101,7 +101,7 @@ func (j *Job) check(s *remote.State, plan []*Move) error {
 	case !involved:
 	case incoming > max(0, free):
 		return fmt.Errorf("shard %d lacks memory: it would get %s and has %s free (raise maxmemory, or add shards)",
-			s.Number, megabytes(incoming), megabytes(max(0, free)))
+			s.Number, byteSize(incoming), byteSize(free))
 	case info["link_primary"] != "":
 		return fmt.Errorf("shard %d is a replica of %s: finish the migration first", s.Number, info["link_primary"])
 	case j.Force || info.Int("shard_slots") < slots.Count:
