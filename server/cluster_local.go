@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/internal/wire/reply"
@@ -103,8 +104,8 @@ func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 		return true
 	}
 	complete := p.connections.includeOthers(c, x)
-	request := appendCall(nil, []byte("FOR"), decimal(c.peer.origin.id))
-	request = appendCall(appendCall(request, c.Introduce()...), x.Args...)
+	request := respclient.AppendCommand(nil, []byte("FOR"), decimal(c.peer.origin.id))
+	request = respclient.AppendCommand(respclient.AppendCommand(request, c.Introduce()...), x.Args...)
 	store, node := p.member.store, c.peer.origin.node
 	p.replyLater(c, x, func() (answer []byte, err error) {
 		nc, err := store.Dial(node)
@@ -136,7 +137,7 @@ func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 	c.postpone(forStandIns, args)
 	view, timeout := p.member.view, p.member.askTimeout()
 	go func() {
-		answer, _ := p.ask(view, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
+		answer, _ := p.ask(view, respclient.AppendCommand(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
 		values, _ := reply.Parse(answer)
 		p.inbox.post(func() {
 			if len(values) == 1 {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -80,8 +81,8 @@ func (p *peers) startRelay(c *conn, args [][]byte) {
 		return
 	}
 	h := proxy.Handover{Socket: socket, Conn: client, Output: bytes.Clone(c.out.Sendable()), Input: c.remainingInput(args)}
-	h.Greeting = appendCall(nil, []byte("PROXY"), fmt.Append(nil, takesStamps, p.member.view.Self), decimal(c.id), []byte(c.laddr),
-		decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
+	h.Greeting = respclient.AppendCommand(nil, []byte("PROXY"), fmt.Append(nil, takesStamps, p.member.view.Self), decimal(c.id),
+		[]byte(c.laddr), decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
 	standIn := c.standIn()
 	standIn.proxied.relay = p.member.relays.Start(standIn, h)
 	p.clients.close(c)
@@ -91,9 +92,9 @@ func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
 
 // remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
 func (c *conn) remainingInput(args [][]byte) []byte {
-	input := appendCall(c.peer.leaving, c.Introduce()...)
+	input := respclient.AppendCommand(c.peer.leaving, c.Introduce()...)
 	if args != nil {
-		input = appendCall(input, args...)
+		input = respclient.AppendCommand(input, args...)
 	}
 	return append(input, c.in.Rest()...)
 }

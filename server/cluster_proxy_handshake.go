@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/tcpconn"
@@ -138,7 +139,7 @@ func (p *peers) askLeaderThen(x *command.Ctx, args [][]byte, then func(answer []
 		return errClusterDown
 	}
 	view, store, timeout := p.member.view, p.member.store, p.member.askTimeout()
-	question := appendCall(appendCall(nil, x.Client.(*conn).Introduce()...), args...)
+	question := respclient.AppendCommand(respclient.AppendCommand(nil, x.Client.(*conn).Introduce()...), args...)
 	return p.waits.later(x, func(done func([]byte, error)) {
 		go func() {
 			reply, err := p.ask(view, question, timeout)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/rest"
@@ -55,7 +56,7 @@ func (g *groupStream) resign(clean bool) {
 		if c.peer.origin.node != 0 {
 			g.stampMessages(c)
 		}
-		c.peer.leaving = appendCall(nil, []byte(rest.Resumes), decimal(s.member.term), decimal(uint64(i)))
+		c.peer.leaving = respclient.AppendCommand(nil, []byte(rest.Resumes), decimal(s.member.term), decimal(uint64(i)))
 		g.departures = append(g.departures, departure{c, s.waits.suspend(c)})
 		c.wait = waitState{reason: forTask}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/tcpconn"
@@ -169,9 +170,9 @@ func (m *migration) send(x *command.Ctx, t net.Conn, keys [][]byte) (taken [][]b
 	var out []byte
 	n := 1
 	if m.auth != nil {
-		out, n = appendCall(out, append([][]byte{[]byte("AUTH")}, m.auth...)...), 2
+		out, n = respclient.AppendCommand(out, append([][]byte{[]byte("AUTH")}, m.auth...)...), 2
 	}
-	if err := w.write(appendCall(out, []byte("SELECT"), m.db)); err != nil {
+	if err := w.write(respclient.AppendCommand(out, []byte("SELECT"), m.db)); err != nil {
 		return nil, err
 	}
 	for range n {
@@ -212,7 +213,7 @@ func (m *migration) appendRestore(out []byte, x *command.Ctx, key, payload []byt
 	if m.replace {
 		args = append(args, []byte("REPLACE"))
 	}
-	return appendCall(out, args...)
+	return respclient.AppendCommand(out, args...)
 }
 
 // target is the connection to the other server.
@@ -248,14 +249,4 @@ func (t *target) reply() error {
 		return command.Error(migrateTargetError + text)
 	}
 	return nil
-}
-
-// appendCall appends a command as clients send it.
-func appendCall(out []byte, args ...[]byte) []byte {
-	out = strconv.AppendInt(append(out, '*'), int64(len(args)), 10)
-	for _, a := range args {
-		out = strconv.AppendInt(append(out, "\r\n$"...), int64(len(a)), 10)
-		out = append(append(out, "\r\n"...), a...)
-	}
-	return append(out, "\r\n"...)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine/quote"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/transport"
@@ -34,7 +35,7 @@ func TestInternalClient(t *testing.T) {
 		s.Do(func() {
 			for _, line := range lines {
 				words, _ := quote.Split(nil, []byte(line))
-				c.in.Feed(appendCall(nil, words...))
+				c.in.Feed(respclient.AppendCommand(nil, words...))
 				c.in.Keep()
 			}
 			if !c.stopped() {

@@ -21,6 +21,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/testseed"
@@ -78,7 +79,7 @@ func (c *liveClient) do(args ...string) (reply.Value, error) {
 	}
 	c.SetDeadline(time.Now().Add(testwait.Timeout))
 	defer c.SetDeadline(time.Time{})
-	if _, err := c.Write(appendCall(nil, words...)); err != nil {
+	if _, err := c.Write(respclient.AppendCommand(nil, words...)); err != nil {
 		return reply.Value{}, err
 	}
 	return reply.Read(c.r)

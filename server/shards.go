@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -57,7 +58,7 @@ func (s *Server) joinShards() {
 			Nodes: []cluster.Node{self}}
 	}
 	s.gc.Share(o.Processes)
-	sh.Join(string(appendCall(nil, []byte(pubsub.Greeting), []byte(s.runID))))
+	sh.Join(string(respclient.AppendCommand(nil, pubsub.Greeting, s.runID)))
 }
 
 // forward lets the leader of another shard run the command, as the client's user.
@@ -265,5 +266,5 @@ func (c *conn) Queued(i int) (*command.Spec, [][]byte) {
 }
 
 func (c *conn) Forwarding(args [][]byte) (handshake string, command []byte) {
-	return string(appendCall(nil, c.Introduce()...)), appendCall(nil, args...)
+	return string(respclient.AppendCommand(nil, c.Introduce()...)), respclient.AppendCommand(nil, args...)
 }

@@ -6,6 +6,7 @@ package server
 import (
 	"strconv"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/wire/reply"
@@ -32,7 +33,8 @@ func (s *Server) scatter(c *conn, x *command.Ctx) {
 	}
 	words := c.Introduce()
 	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Writer().Proto()))
-	handshake, encoded, args := string(appendCall(nil, words...)), appendCall(nil, x.Args...), cloneArgs(x.Args)
+	handshake := string(respclient.AppendCommand(nil, words...))
+	encoded, args := respclient.AppendCommand(nil, x.Args...), cloneArgs(x.Args)
 	c.Block(x, command.Block{Timeout: command.Reply.Nil})
 	w := c.wait.block
 	c.wait.reason = forTask

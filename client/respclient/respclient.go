@@ -195,7 +195,7 @@ func Login(user, password string) []string {
 }
 
 // AppendCommand appends the RESP form of one command (an array of bulk strings).
-func AppendCommand(b []byte, args ...string) []byte {
+func AppendCommand[T string | []byte](b []byte, args ...T) []byte {
 	b = AppendArray(b, len(args))
 	for _, a := range args {
 		b = AppendBulk(b, a)
@@ -211,7 +211,7 @@ func AppendArray(b []byte, n int) []byte {
 }
 
 // AppendBulk appends one bulk string.
-func AppendBulk(b []byte, s string) []byte {
+func AppendBulk[T string | []byte](b []byte, s T) []byte {
 	b = append(b, '$')
 	b = strconv.AppendInt(b, int64(len(s)), 10)
 	b = append(b, "\r\n"...)

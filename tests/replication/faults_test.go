@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/tcpproxy"
@@ -212,7 +212,7 @@ func TestOptionsThatOnlyAPrimaryMaySend(t *testing.T) {
 	file := fetchRDB(t, redistest.Redis70, own)
 	var answer atomic.Value
 	answer.Store(fmt.Sprintf("+FULLRESYNC %040d 100\r\n$%d\r\n%s%s", 1, len(file), file,
-		redisrepl.Command("TS.CREATE", "a", "junk", "LABELS", "retention", "30", "odd")))
+		respclient.AppendCommand(nil, "TS.CREATE", "a", "junk", "LABELS", "retention", "30", "odd")))
 	own.replicaOf(fakePrimary(t, &answer))
 	own.Await("...retentionTime 30 ...", "TS.INFO a")
 }
@@ -242,7 +242,7 @@ func TestBadInputStopsTheLink(t *testing.T) {
 		own.Do("REPLICAOF NO ONE")
 		own.Want("old", "GET k")
 	}
-	command := func(line string) string { return string(redisrepl.Command(strings.Fields(line)...)) }
+	command := func(line string) string { return string(respclient.AppendCommand(nil, strings.Fields(line)...)) }
 	for bad, reason := range map[string]string{
 		command("NOSUCH k"): "NOSUCH", command("INCR k"): "not an integer", command("SELECT 99"): "out of range",
 		command("CONFIG SET maxmemory 1"): "may not send", command("EVAL return 0"): "may not send",

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -44,12 +45,12 @@ func askInfo(addr string, config *tls.Config, password string) (reply.Info, erro
 	conn.SetDeadline(time.Now().Add(askTimeout))
 	r := bufio.NewReader(conn)
 	if password != "" { // if it is refused, INFO may still work
-		conn.Write(Command("AUTH", password))
+		conn.Write(respclient.AppendCommand(nil, "AUTH", password))
 		if _, err := readLine(r); err != nil {
 			return nil, err
 		}
 	}
-	conn.Write(Command("INFO")) // the read reports a failure
+	conn.Write(respclient.AppendCommand(nil, "INFO")) // the read reports a failure
 	h, err := reply.ReadHeader(r, maxInfo)
 	if err != nil {
 		return nil, err

@@ -44,15 +44,6 @@ func (w *writer) int64(n int64) *writer {
 	return w.bytes(strconv.AppendInt(text[:0], n, 10))
 }
 
-// Command returns one encoded command.
-func Command(args ...string) []byte {
-	w := new(writer).begin(args[0], len(args)-1)
-	for _, a := range args[1:] {
-		w.word(a)
-	}
-	return w.buf
-}
-
 // An Encoder encodes one unit at a time: Begin, Add for commands that change no key, and Finish.
 type Encoder struct {
 	// Patches is set while every replica has PatchCapability, and exactly the primary's bytes of the values of Lua modules.

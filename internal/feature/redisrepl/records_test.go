@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine"
 )
 
@@ -48,7 +49,7 @@ func TestRecordsFollowTheStream(t *testing.T) {
 		feed.Read(0)
 		e.Begin(feed)
 		e.AddRecords(feed)
-		stream := append(Command("PING"), e.Finish()...)
+		stream := append(respclient.AppendCommand(nil, "PING"), e.Finish()...)
 		primary.End()
 
 		replica.Begin(true)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine"
 )
 
@@ -23,8 +24,10 @@ func readAll(r io.Reader) []Unit {
 
 // A stream that is cut anywhere and resumed at the counted offset gives the same units, however its bytes arrive.
 func FuzzStream(f *testing.F) {
-	valid := bytes.Join([][]byte{Command("SET", "k", ""), Command("PING"), Command("MULTI"), Command("INCR", "a\r\n"),
-		Command("DEL", "b"), Command("exec")}, nil)
+	var valid []byte
+	for _, args := range [][]string{{"SET", "k", ""}, {"PING"}, {"MULTI"}, {"INCR", "a\r\n"}, {"DEL", "b"}, {"exec"}} {
+		valid = respclient.AppendCommand(valid, args...)
+	}
 	if units := readAll(bytes.NewReader(valid)); len(units) != 3 || len(units[2].Commands) != 2 {
 		f.Fatalf("got %v", units)
 	}

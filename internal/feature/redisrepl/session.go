@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/tcpconn"
 )
@@ -171,7 +172,7 @@ func (s *socket) Read(p []byte) (int, error) {
 
 func (s *Session) send(args ...string) error {
 	s.conn.SetWriteDeadline(time.Now().Add(s.set.Timeout))
-	_, err := s.conn.Write(Command(args...))
+	_, err := s.conn.Write(respclient.AppendCommand(nil, args...))
 	return err
 }
 

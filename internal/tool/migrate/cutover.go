@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -174,7 +174,7 @@ func hasAll(r, old role) bool {
 		return r.offset >= old.offset
 	}
 	// old has taken the ID of r's own stream, which has only the request to confirm the failover.
-	confirm := int64(len(redisrepl.Command("REPLCONF", "GETACK", "*")))
+	confirm := int64(len(respclient.AppendCommand(nil, "REPLCONF", "GETACK", "*")))
 	return r.id == old.fields["master_replid2"] && r.offset >= old.number("second_repl_offset")-1 && r.offset+confirm >= old.offset
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
@@ -297,7 +298,7 @@ func (d *downstream) capture() {
 
 // askAcks makes the replicas acknowledge at once, instead of within a second.
 func (d *downstream) askAcks() {
-	d.backlog.AppendControl(redisrepl.Command("REPLCONF", "GETACK", "*"))
+	d.backlog.AppendControl(respclient.AppendCommand(nil, "REPLCONF", "GETACK", "*"))
 }
 
 // AwaitAll returns a function that counts the replicas that have all finished units: with synced, on their disks.
@@ -360,7 +361,7 @@ func (d *downstream) send() {
 	if b != nil {
 		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.KS.Linked() {
 			d.pinged = now
-			b.AppendControl(redisrepl.Command("PING"))
+			b.AppendControl(respclient.AppendCommand(nil, "PING"))
 		}
 		d.marks.Add(d.NewestTurn(), b.End)
 		d.marks.Advance(d.Durable())
