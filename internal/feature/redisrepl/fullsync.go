@@ -130,7 +130,7 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 func (s *Session) load(file *os.File) error {
 	b, db := s.newBatch(Load), -1
 	_, err := s.eachEntry(file, func(e rdb.Entry) error {
-		if len(b.text) >= batchBytes {
+		if b.args.Len() >= batchBytes {
 			s.deliver(b)
 			b = s.newBatch(Load)
 		}

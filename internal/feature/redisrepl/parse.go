@@ -46,8 +46,7 @@ type Batch struct {
 	Err      error
 
 	// Units point into these, or into the arrays that they have outgrown.
-	text     []byte
-	args     [][]byte
+	args     reply.Commands
 	commands [][][]byte
 
 	records bool // the stream's records are kept
@@ -58,25 +57,15 @@ const batchBytes = 32 << 10
 
 // add appends a unit of one command, and copies its arguments.
 func (b *Batch) add(args ...[]byte) {
-	first := len(b.args)
-	for _, a := range args {
-		b.text = append(b.text, a...)
-		b.endArgument(len(a))
-	}
-	b.commands = append(b.commands, b.args[first:len(b.args):len(b.args)])
+	b.commands = append(b.commands, b.args.Add(args...))
 	b.Units = append(b.Units, Unit{Commands: b.commands[len(b.commands)-1:]})
-}
-
-func (b *Batch) endArgument(n int) {
-	end := len(b.text)
-	b.args = append(b.args, b.text[end-n:end:end])
 }
 
 // readUnit appends the next unit of a stream. After an error Units is as before.
 func (b *Batch) readUnit(r *bufio.Reader) error {
 	first, size, open := len(b.commands), int64(0), false
 	for size == 0 || open {
-		args, n, err := b.readCommand(r)
+		args, n, err := b.args.Read(r)
 		if err != nil {
 			return err
 		}
@@ -99,35 +88,6 @@ func (b *Batch) readUnit(r *bufio.Reader) error {
 
 func is(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))
-}
-
-// readCommand is stricter than the server's parser, which would take a corrupt line for an inline command.
-func (b *Batch) readCommand(r *bufio.Reader) (args [][]byte, size int64, err error) {
-	length := func(kind byte, least int) (int, error) {
-		h, err := reply.ReadHeader(r, 64)
-		if err == nil && (h.Kind != kind || h.Len < least) {
-			err = fmt.Errorf("expected %q and a length, got %q", kind, string(h.Kind)+string(h.Text))
-		}
-		size += int64(len(h.Text)) + 3
-		return h.Len, err
-	}
-	count, err := length('*', 1)
-	if err != nil {
-		return nil, 0, err
-	}
-	first := len(b.args)
-	for range count {
-		n, err := length('$', 0)
-		if err == nil {
-			err = reply.StreamBody(r, n, func(chunk []byte) error { b.text = append(b.text, chunk...); return nil })
-		}
-		if err != nil {
-			return nil, 0, err
-		}
-		b.endArgument(n)
-		size += int64(n) + 2
-	}
-	return b.args[first:len(b.args):len(b.args)], size, nil
 }
 
 // readLine returns a line of the handshake. It skips the empty lines with which a busy primary keeps the link alive.

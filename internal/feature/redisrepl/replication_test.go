@@ -16,7 +16,7 @@ import (
 )
 
 func readAll(r io.Reader) []Unit {
-	b := Batch{text: []byte{}}
+	var b Batch
 	for br := bufio.NewReader(r); b.readUnit(br) == nil; {
 	}
 	return b.Units

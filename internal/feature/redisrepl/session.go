@@ -76,7 +76,7 @@ func Transient(err error) bool { return errors.As(err, new(transient)) }
 func Connect(set Settings, stats *Stats) *Session {
 	s := &Session{Batches: make(chan *Batch, 16), set: set, stats: stats, advanced: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.pool.New = func() any { return &Batch{text: []byte{}} } // an empty argument must not be nil
+	s.pool.New = func() any { return new(Batch) }
 	s.phase.Store("connecting")
 	go func() {
 		defer s.cancel()
@@ -108,14 +108,15 @@ func (s *Session) Ack(offset int64, synced bool) {
 
 // Recycle takes back a batch that has been applied.
 func (s *Session) Recycle(b *Batch) {
-	if b.text != nil && cap(b.text) <= 8*batchBytes {
+	if n := b.args.Cap(); n > 0 && n <= 8*batchBytes {
 		s.pool.Put(b)
 	}
 }
 
 func (s *Session) newBatch(step Step) *Batch {
 	b := s.pool.Get().(*Batch)
-	*b = Batch{Step: step, Units: b.Units[:0], text: b.text[:0], args: b.args[:0], commands: b.commands[:0], records: s.records}
+	b.args.Reset()
+	*b = Batch{Step: step, Units: b.Units[:0], args: b.args, commands: b.commands[:0], records: s.records}
 	return b
 }
 
@@ -289,7 +290,7 @@ func (s *Session) follow(r *bufio.Reader) error {
 	for s.ctx.Err() == nil {
 		b := s.newBatch(Stream)
 		err := b.readUnit(r)
-		for err == nil && r.Buffered() > 0 && len(b.text) < batchBytes {
+		for err == nil && r.Buffered() > 0 && b.args.Len() < batchBytes {
 			err = b.readUnit(r)
 		}
 		if len(b.Units) > 0 {

@@ -149,7 +149,7 @@ func (r *replayer) file(f io.ReadSeeker) error {
 	}
 }
 
-// readCommand returns io.EOF only between commands.
+// readCommand skips annotations. It returns io.EOF only between commands.
 func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 	for {
 		first, err := in.Peek(1)
@@ -163,21 +163,9 @@ func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 			return nil, reply.Truncated(err)
 		}
 	}
-	length := func(kind byte, least int) (int, error) {
-		h, err := reply.ReadHeader(in, reply.MaxLength)
-		if err == nil && (h.Kind != kind || h.Len < least) {
-			err = errors.New("the file is corrupt")
-		}
-		return h.Len, err
+	args, _, err = new(reply.Commands).Read(in)
+	if readFailed := new(os.PathError); err != nil && !errors.As(err, &readFailed) {
+		err = fmt.Errorf("the file is corrupt: %w", err)
 	}
-	count, err := length('*', 1)
-	for err == nil && len(args) < count {
-		var n int
-		var arg []byte
-		if n, err = length('$', 0); err == nil {
-			arg, err = reply.ReadBody(in, n)
-		}
-		args = append(args, arg)
-	}
-	return args, reply.Truncated(err)
+	return args, err
 }
