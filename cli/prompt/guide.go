@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
@@ -157,16 +158,13 @@ func (g *guide) keys(ctx context.Context, s Server, prefix string) []string {
 	const enough, step = 100, "500"
 	pattern := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(prefix) + "*"
 	found := map[string]bool{}
-	cursor := "0"
-	for until := time.Now().Add(patience); time.Now().Before(until) && len(found) < enough; {
-		v, err := g.ask(ctx, s, time.Until(until), "SCAN", cursor, "MATCH", pattern, "COUNT", step)
-		if err != nil || len(v.Elems) != 2 {
-			break
+	until := time.Now().Add(patience)
+	ask := func(args ...string) (reply.Value, error) { return g.ask(ctx, s, time.Until(until), args...) }
+	for page := range remote.Scan(ask, remote.ScanStart, "MATCH", pattern, "COUNT", step) { // an error only ends the search
+		for _, k := range page.Keys {
+			found[k] = true
 		}
-		for _, k := range v.Elems[1].Elems {
-			found[k.Text] = true
-		}
-		if cursor = v.Elems[0].Text; cursor == "0" {
+		if len(found) >= enough || !time.Now().Before(until) {
 			break
 		}
 	}

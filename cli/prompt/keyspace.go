@@ -3,6 +3,7 @@ package prompt
 // This file has the reports that visit every key by SCAN: --scan, --bigkeys, --memkeys and --hotkeys.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,35 +43,25 @@ func (c *client) visitServer(ctx context.Context, f func(keys []string) error) e
 }
 
 func (c *client) visitPages(ctx context.Context, f func(keys []string) error) error {
-	pattern := c.Pattern
-	if pattern == "" {
-		pattern = "*"
-	}
-	for cursor, rounds := "0", 1; ; rounds++ {
-		v, err := c.ask("SCAN", cursor, "MATCH", pattern, "COUNT", batch)
+	rounds := 0
+	for page, err := range remote.Scan(c.ask, remote.ScanStart, "MATCH", cmp.Or(c.Pattern, "*"), "COUNT", batch) {
 		if err != nil {
 			return err
 		}
-		if len(v.Elems) != 2 {
-			return fmt.Errorf("SCAN replied %d values", len(v.Elems))
-		}
-		var keys []string
-		for _, k := range v.Elems[1].Elems {
-			keys = append(keys, k.Text)
-		}
-		if err := f(keys); err != nil {
+		if err := f(page.Keys); err != nil {
 			return err
 		}
-		cursor = v.Elems[0].Text
+		rounds++
 		// With --scan the interval is for each round, and for a hundred in the other reports, as in redis-cli.
 		pause := c.Interval
 		if c.Report != "scan" && rounds%100 != 0 {
 			pause = 0
 		}
-		if cursor == "0" || !ctxtime.Sleep(ctx, pause) {
-			return nil
+		if page.Next == remote.ScanStart || !ctxtime.Sleep(ctx, pause) {
+			break
 		}
 	}
+	return nil
 }
 
 // each sends a command for each key, and returns the replies.

@@ -140,19 +140,15 @@ func (s *Server) scan(use func(keys []string) error) error {
 }
 
 func (s *Server) pages(use func(keys []string) error) error {
-	for cursor := "0"; ; {
-		v, err := s.do("SCAN", cursor, "COUNT", strconv.Itoa(pageKeys))
+	for page, err := range remote.Scan(s.do, remote.ScanStart, "COUNT", strconv.Itoa(pageKeys)) {
 		if err != nil {
 			return err
 		}
-		if len(v.Array()) != 2 {
-			return fmt.Errorf("SCAN on %s: unexpected reply", s.Addr)
-		}
-		cursor = v.Array()[0].String()
-		if err := use(texts(v.Array()[1])); err != nil || cursor == "0" {
+		if err := use(page.Keys); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // perKey returns each of the commands for each key.

@@ -20,6 +20,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tidwall/resp"
+
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
@@ -265,22 +267,16 @@ func (s session) list(scope int) (map[int][]string, error) {
 			found[db] = nil
 		}
 	}
+	do := func(args ...string) (resp.Value, error) { return s.client().Do(args...) } // each page gets its own deadline
 	for _, db := range slices.Sorted(maps.Keys(found)) {
 		if err := s.use(db); err != nil {
 			return nil, err
 		}
-		for cursor, more := "0", true; more; more = cursor != "0" {
-			page, err := s.client().Do("SCAN", cursor, "COUNT", strconv.Itoa(batchKeys))
+		for page, err := range remote.Scan(do, remote.ScanStart, "COUNT", strconv.Itoa(batchKeys)) {
 			if err != nil {
 				return nil, err
 			}
-			if len(page.Array()) != 2 {
-				return nil, errors.New("unexpected reply to SCAN")
-			}
-			cursor = page.Array()[0].String()
-			for _, key := range page.Array()[1].Array() {
-				found[db] = append(found[db], key.String())
-			}
+			found[db] = append(found[db], page.Keys...)
 		}
 	}
 	return found, nil

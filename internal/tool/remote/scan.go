@@ -5,11 +5,61 @@ package remote
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"net"
+
+	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
 )
+
+// ScanStart is the cursor that starts and ends a scan.
+const ScanStart = "0"
+
+// A Page is the reply to one SCAN. A key may be in several pages.
+type Page struct {
+	Keys []string
+	Next string // the cursor that resumes the scan after this page; ScanStart after the last
+}
+
+// Scan returns the pages from a cursor on. do runs a command, and options follow SCAN's cursor. An error comes last.
+func Scan[V resp.Value | reply.Value](do func(args ...string) (V, error), cursor string, options ...string) iter.Seq2[Page, error] {
+	return func(yield func(Page, error) bool) {
+		for page := (Page{Next: cursor}); ; {
+			v, err := do(append([]string{"SCAN", page.Next}, options...)...)
+			if err == nil {
+				page, err = parsePage(v)
+			}
+			if err != nil {
+				yield(Page{}, err)
+				return
+			}
+			if !yield(page, nil) || page.Next == ScanStart {
+				return
+			}
+		}
+	}
+}
+
+func parsePage(v any) (page Page, _ error) {
+	if v, ok := v.(resp.Value); ok && len(v.Array()) == 2 {
+		page.Next = v.Array()[0].String()
+		for _, key := range v.Array()[1].Array() {
+			page.Keys = append(page.Keys, key.String())
+		}
+	}
+	if v, ok := v.(reply.Value); ok && len(v.Elems) == 2 {
+		page.Next = v.Elems[0].Text
+		for _, key := range v.Elems[1].Elems {
+			page.Keys = append(page.Keys, key.Text)
+		}
+	}
+	if page.Next == "" {
+		return page, errors.New("malformed reply to SCAN")
+	}
+	return page, nil
+}
 
 // ErrLeaderChanged says that a scan may be incomplete. A Raft node keeps its clients connected through a failover, and a cursor of
 // evald 0.7 means something else to the new leader.

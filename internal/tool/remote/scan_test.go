@@ -1,12 +1,15 @@
 package remote
 
 import (
+	"bufio"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 func TestUnderOneLeader(t *testing.T) {
@@ -38,6 +41,24 @@ func TestUnderOneLeader(t *testing.T) {
 		})
 		if err != c.want {
 			t.Errorf("after %s: %v, want %v", c.name, err, c.want)
+		}
+	}
+}
+
+func TestScan(t *testing.T) {
+	replies := map[string]string{"0": "*2\r\n+5\r\n*1\r\n+a\r\n", "5": "*2\r\n+0\r\n*2\r\n+b\r\n+c\r\n", "7": "+OK\r\n"}
+	do := func(args ...string) (reply.Value, error) {
+		return reply.Read(bufio.NewReader(strings.NewReader(replies[args[1]])))
+	}
+	for cursor, want := range map[string]string{
+		ScanStart: "{[a] 5} <nil>;{[b c] 0} <nil>;", "5": "{[b c] 0} <nil>;", "7": "{[] } malformed reply to SCAN;", "8": "{[] } EOF;",
+	} {
+		got := ""
+		for page, err := range Scan(do, cursor) {
+			got += fmt.Sprintf("%v %v;", page, err)
+		}
+		if got != want {
+			t.Errorf("pages from cursor %s = %s, want %s", cursor, got, want)
 		}
 	}
 }

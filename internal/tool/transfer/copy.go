@@ -37,12 +37,9 @@ type copyState struct {
 // savedEvery is the number of keys after which the state is saved.
 const savedEvery = 10_000
 
-// scanStart is the cursor that starts and ends a SCAN.
-const scanStart = "0"
-
 // loadCopyState returns the state that an earlier import has left in path, or the state of a new copy.
 func loadCopyState(path string, s copyState) (_ copyState, resumed bool, err error) {
-	s.path, s.Cursor = path, scanStart
+	s.path, s.Cursor = path, remote.ScanStart
 	if path == "" {
 		return s, false, nil
 	}
@@ -64,7 +61,7 @@ func loadCopyState(path string, s copyState) (_ copyState, resumed bool, err err
 }
 
 // restart makes the copy read everything again.
-func (s *copyState) restart() { s.DB, s.Shard, s.Cursor, s.Keys = 0, 0, scanStart, 0 }
+func (s *copyState) restart() { s.DB, s.Shard, s.Cursor, s.Keys = 0, 0, remote.ScanStart, 0 }
 
 // save writes the state to disk.
 func (s *copyState) save() error {
@@ -235,7 +232,7 @@ func (k *keyCheck) copyAll(ctx context.Context, src *dataset, t *target, state *
 			continue
 		}
 		if p.number != state.DB || p.shard != state.Shard {
-			state.DB, state.Shard, state.Cursor = p.number, p.shard, scanStart
+			state.DB, state.Shard, state.Cursor = p.number, p.shard, remote.ScanStart
 		}
 		show := func(done int) { k.Progress("copy", min(done, total), total) }
 		if err := copyDatabase(src.shards[p.shard], t, send, state, show); err != nil {
@@ -254,15 +251,15 @@ func copyDatabase(src *source, t *target, send func(RDBEntry) error, state *copy
 	if err := src.selectDB(state.DB); err != nil {
 		return err
 	}
-	for cursor, done := state.Cursor, state.Keys; ; {
-		next, err := src.page(cursor, func(e RDBEntry) error { done++; return send(e) })
+	cursor, done := state.Cursor, state.Keys
+	for next, err := range src.pages(cursor, func(e RDBEntry) error { done++; return send(e) }) {
 		if err != nil {
 			if t.drain() == nil { // all keys before this page are acknowledged
 				state.Cursor, state.Keys = cursor, done
 			}
 			return err
 		}
-		last := next == scanStart
+		last := next == remote.ScanStart
 		if last || done-state.Keys >= savedEvery {
 			if err := t.drain(); err != nil {
 				return err
@@ -278,4 +275,5 @@ func copyDatabase(src *source, t *target, send func(RDBEntry) error, state *copy
 		cursor = next
 		show(done)
 	}
+	return nil
 }

@@ -7,13 +7,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine/rdb"
@@ -167,53 +166,63 @@ func (s *source) selectDB(db int) error {
 
 // scan selects a database and calls visit for each of its keys. A key may come twice.
 func (s *source) scan(db int, visit func(RDBEntry) error) error {
-	err := s.selectDB(db)
-	for cursor, more := scanStart, true; more && err == nil; more = cursor != scanStart {
-		cursor, err = s.page(cursor, visit)
+	if err := s.selectDB(db); err != nil {
+		return err
 	}
-	return err
+	for _, err := range s.pages(remote.ScanStart, visit) {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// page calls visit for the keys of one step of SCAN. It returns the cursor of the next step, or "0" after
-// the last one. A key may come twice.
-func (s *source) page(cursor string, visit func(RDBEntry) error) (next string, err error) {
-	v, err := s.c.Do("SCAN", cursor, "COUNT", strconv.Itoa(scanCount))
-	if err != nil {
-		return "", s.wrap(err)
+// pages scans from a cursor on. It calls visit for the keys of a page, and then yields the next cursor. An error comes last.
+func (s *source) pages(cursor string, visit func(RDBEntry) error) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for page, err := range remote.Scan(s.c.Do, cursor, "COUNT", strconv.Itoa(scanCount)) {
+			if err != nil {
+				err = s.wrap(err)
+			} else {
+				err = s.dump(page.Keys, visit)
+			}
+			if !yield(page.Next, err) || err != nil {
+				return
+			}
+		}
 	}
-	page := v.Array()
-	if len(page) != 2 {
-		return "", s.wrap(errors.New("malformed reply to SCAN"))
-	}
-	keys := page[1].Array()
+}
+
+// dump calls visit for those of the keys that still exist.
+func (s *source) dump(keys []string, visit func(RDBEntry) error) error {
 	for _, k := range keys {
-		s.c.Send("DUMP", k.String())
+		s.c.Send("DUMP", k)
 		if s.absolute {
-			s.c.Send("PEXPIRETIME", k.String())
+			s.c.Send("PEXPIRETIME", k)
 		} else {
-			s.c.Send("PTTL", k.String())
+			s.c.Send("PTTL", k)
 		}
 	}
 	if err := s.c.Flush(); err != nil {
-		return "", s.wrap(err)
+		return s.wrap(err)
 	}
 	for _, k := range keys {
 		e, ok, err := s.entry(k)
 		if err != nil {
-			return "", s.wrap(err)
+			return s.wrap(err)
 		}
 		if !ok {
 			continue
 		}
 		if err := visit(e); err != nil {
-			return "", err
+			return err
 		}
 	}
-	return page[0].String(), nil
+	return nil
 }
 
 // entry receives the replies for a key. ok is false if the key no longer exists.
-func (s *source) entry(key resp.Value) (e RDBEntry, ok bool, err error) {
+func (s *source) entry(key string) (e RDBEntry, ok bool, err error) {
 	dump, err := s.c.Receive()
 	if err != nil {
 		return e, false, err
@@ -222,7 +231,7 @@ func (s *source) entry(key resp.Value) (e RDBEntry, ok bool, err error) {
 	if err != nil {
 		return e, false, err
 	}
-	e = RDBEntry{DB: s.db, Key: key.Bytes(), Payload: dump.Bytes(), Idle: -1, Freq: -1}
+	e = RDBEntry{DB: s.db, Key: []byte(key), Payload: dump.Bytes(), Idle: -1, Freq: -1}
 	at := int64(expiry.Integer())
 	switch {
 	case dump.IsNull() || at == -2:

@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/tool/monitorlog"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -380,16 +381,18 @@ func (v *Verifier) Finish() (*Report, error) {
 		}
 		done := 0
 		for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
-			for cursor := ""; cursor != "0"; {
-				s.send("SELECT", strconv.Itoa(db))
-				page, err := s.Do("SCAN", cmp.Or(cursor, "0"), "COUNT", "64")
+			inDB := func(args ...string) (reply.Value, error) {
+				s.send("SELECT", strconv.Itoa(db)) // comparePage may have selected another
+				return s.Do(args...)
+			}
+			for page, err := range remote.Scan(inDB, remote.ScanStart, "COUNT", "64") {
 				if err == nil {
-					err = v.comparePage(side, db, page.Elems[1].Elems)
+					err = v.comparePage(side, db, page.Keys)
 				}
 				if err != nil {
 					return nil, err
 				}
-				cursor, done = page.Elems[0].Text, done+len(page.Elems[1].Elems)
+				done += len(page.Keys)
 				v.Progress("keys of "+s.Name, done, int(info.Keys()))
 			}
 		}
@@ -400,10 +403,10 @@ func (v *Verifier) Finish() (*Report, error) {
 	return &v.report, nil
 }
 
-func (v *Verifier) comparePage(side, db int, names []reply.Value) error {
+func (v *Verifier) comparePage(side, db int, names []string) error {
 	keys := make([]monitorlog.Key, len(names))
 	for i, name := range names {
-		keys[i] = monitorlog.Key{DB: db, Name: name.Text}
+		keys[i] = monitorlog.Key{DB: db, Name: name}
 	}
 	s, err := v.snapshots(keys, allValues)
 	if err != nil {
