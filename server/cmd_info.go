@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/bytesize"
 	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/gctuner"
@@ -91,21 +92,6 @@ func (s *Server) infoText(wanted func(name string, extra bool) bool) string {
 	return b.String()
 }
 
-func human(n int64) string {
-	switch f := float64(n); {
-	case n < 1<<10:
-		return fmt.Sprintf("%dB", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.2fK", f/(1<<10))
-	case n < 1<<30:
-		return fmt.Sprintf("%.2fM", f/(1<<20))
-	case n < 1<<40:
-		return fmt.Sprintf("%.2fG", f/(1<<30))
-	default:
-		return fmt.Sprintf("%.2fT", f/(1<<40))
-	}
-}
-
 func percent(p float64) string { return fmt.Sprintf("%.2f%%", p) }
 
 func (s *Server) infoServer(b *strings.Builder) {
@@ -181,28 +167,28 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	policy := s.config.MaxMemoryPolicy
 	ratio := float64(rss) / float64(max(used, 1))
 	info.Fields(b,
-		"used_memory", used, "used_memory_human", human(used), "used_memory_rss", rss,
-		"used_memory_rss_human", human(rss), "used_memory_peak", peak, "used_memory_peak_human", human(peak),
+		"used_memory", used, "used_memory_human", bytesize.Human(used), "used_memory_rss", rss,
+		"used_memory_rss_human", bytesize.Human(rss), "used_memory_peak", peak, "used_memory_peak_human", bytesize.Human(peak),
 		"used_memory_peak_perc", percent(100*float64(used)/float64(max(peak, 1))),
 		"used_memory_overhead", overhead, "used_memory_startup", s.memory.startup, "used_memory_dataset", data,
 		"used_memory_dataset_perc", percent(100*float64(data)/float64(max(used-s.memory.startup, 1))),
 	)
 	info.Fields(b,
 		"allocator_allocated", h.Allocated, "allocator_active", h.InUse, "allocator_resident", h.Resident,
-		"total_system_memory", system, "total_system_memory_human", human(system),
+		"total_system_memory", system, "total_system_memory_human", bytesize.Human(system),
 	)
 	in := s.scripts.Info()
 	// One VM runs both scripts and functions. Its memory is shown under EVAL.
 	info.Fields(b,
 		"used_memory_lua", in.Memory, "used_memory_vm_eval", in.Memory,
-		"used_memory_lua_human", human(in.Memory), "used_memory_scripts_eval", in.ScriptBytes,
+		"used_memory_lua_human", bytesize.Human(in.Memory), "used_memory_scripts_eval", in.ScriptBytes,
 		"number_of_cached_scripts", in.Scripts, "number_of_functions", in.Functions,
 		"number_of_libraries", in.Libraries, "number_of_library_versions", in.Versions,
 		"number_of_library_commands", in.Commands, "number_of_bundled_libraries", in.BundledLibraries,
 		"number_of_bundled_functions", in.BundledFunctions, "used_memory_vm_functions", 0, "used_memory_vm_total", in.Memory,
-		"used_memory_vm_total_human", human(in.Memory), "used_memory_functions", in.LibraryBytes,
+		"used_memory_vm_total_human", bytesize.Human(in.Memory), "used_memory_functions", in.LibraryBytes,
 		"used_memory_scripts", in.ScriptBytes+in.LibraryBytes,
-		"used_memory_scripts_human", human(in.ScriptBytes+in.LibraryBytes),
+		"used_memory_scripts_human", bytesize.Human(in.ScriptBytes+in.LibraryBytes),
 		"lua_compile_status", in.Compiler.Status, "lua_compile_bytes", in.Compiler.Bytes, "lua_compile_traces", in.Compiler.Traces,
 		"lua_compile_abandoned_loops", in.Compiler.Abandoned, "lua_compile_failures", in.Compiler.Failures,
 	)
@@ -210,7 +196,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	info.Fields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,
 		"search_stopped_indexes", s.indexes.Stopped(), "search_building_indexes", s.indexes.Building())
 	info.Fields(b,
-		"maxmemory", s.config.MaxMemory, "maxmemory_human", human(int64(s.config.MaxMemory)),
+		"maxmemory", s.config.MaxMemory, "maxmemory_human", bytesize.Human(int64(s.config.MaxMemory)),
 		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.InUse)/float64(max(h.Allocated, 1)),
 		"allocator_frag_bytes", h.InUse-h.Allocated,
 		"allocator_rss_ratio", float64(h.Resident)/float64(max(h.InUse, 1)),

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/evald/evald/internal/base/bytesize"
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/termtext"
 )
@@ -44,7 +45,7 @@ func (c *client) stat(ctx context.Context) error {
 		case info["aof_rewrite_in_progress"] == "1":
 			child = "AOF"
 		}
-		fmt.Fprintf(c.Out, "%-11d%-9s%-8s%-8s%-20s%-12s%s\n", keys, human(number("used_memory")), info["connected_clients"],
+		fmt.Fprintf(c.Out, "%-11d%-9s%-8s%-8s%-20s%-12s%s\n", keys, bytesize.Human(number("used_memory")), info["connected_clients"],
 			info["blocked_clients"], fmt.Sprintf("%d (+%d)", requests, requests-before), info["total_connections_received"], child)
 		before = requests
 		if !ctxtime.Sleep(ctx, interval) {
@@ -52,17 +53,6 @@ func (c *client) stat(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func human(bytes int64) string {
-	size, unit := float64(bytes), 0
-	for size >= 1024 && unit < 4 {
-		size, unit = size/1024, unit+1
-	}
-	if unit == 0 {
-		return strconv.FormatInt(bytes, 10) + "B"
-	}
-	return fmt.Sprintf("%.2f%c", size, " KMGT"[unit])
 }
 
 // latency measures how long PING takes, a hundred times a second. At a terminal it goes on until the user ends it; elsewhere
