@@ -17,6 +17,7 @@ import (
 
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/lua/projectfile"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
 )
@@ -72,10 +73,7 @@ func readPolicy(path string) (*lintPolicy, error) {
 	}
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
-	err = cmp.Or(err, d.Decode(p))
-	if _, end := d.Token(); err == io.EOF || err == nil && end != io.EOF {
-		err = errors.New("want one JSON object")
-	}
+	err = cmp.Or(err, projectfile.CheckSyntax([]byte(textfile.ToLF(text))), d.Decode(p))
 	if err := cmp.Or(err, validSeverities(p.Severity)); err != nil {
 		return nil, textfile.ErrorAt(path, 0, fmt.Errorf("%s: %w", path, err))
 	}

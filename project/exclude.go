@@ -3,7 +3,6 @@ package project
 // This file has the setting exclude.
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"path"
@@ -12,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/lua/projectfile"
 )
 
 // exclusions has patterns, each split at its slashes.
@@ -20,16 +18,11 @@ type exclusions [][]string
 
 // readExclusions leaves the errors of settings that do not mention exclude to readPrelude.
 func readExclusions(dir string, fsys fs.FS) (list exclusions, err error) {
-	data, _ := fs.ReadFile(fsys, SettingsFile)
-	text, _ := textfile.Decode(data)
-	var settings projectfile.Settings
-	if !strings.Contains(strings.ToLower(text), "exclude") || json.Unmarshal([]byte(text), &settings) == nil && settings.Exclude == nil {
-		return nil, nil
+	settings, text, err := readSettings(dir, fsys)
+	if err != nil && strings.Contains(strings.ToLower(text), "exclude") {
+		return nil, err
 	}
 	file := filepath.Join(dir, SettingsFile)
-	if err := settings.Decode([]byte(text)); err != nil {
-		return nil, textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
-	}
 	for _, given := range settings.Exclude {
 		pattern := strings.TrimSuffix(strings.ReplaceAll(given, `\`, "/"), "/")
 		clean := strings.TrimPrefix(path.Clean(pattern), "/")

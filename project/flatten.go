@@ -4,7 +4,6 @@ package project
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,32 +27,31 @@ type loader struct {
 	included map[string]string // the text of each file that was inserted, by path
 }
 
-// readPrelude returns the prelude's path from the settings, or "". Settings that name none must be well-formed, because a mistake may
-// hide it. The commands that use the other settings validate those. It also sets p.Warnings.
-func (p *Project) readPrelude(fsys fs.FS) (string, error) {
+// readSettings returns the settings and their text, or nothing if there is no such file. After an error it still returns the text.
+func readSettings(dir string, fsys fs.FS) (projectfile.Settings, string, error) {
 	if _, onDisk := fsys.(confined); onDisk {
-		fsys = os.DirFS(p.Dir) // unlike an included file, the settings may be a link that leads out of the project
+		fsys = os.DirFS(dir) // unlike an included file, the settings may be a link that leads out of the project
 	}
+	var settings projectfile.Settings
 	data, err := fs.ReadFile(fsys, SettingsFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
+		return settings, "", nil
 	}
-	var text string
-	if err == nil {
-		text, err = textfile.Decode(data)
+	text, undecoded := textfile.Decode(data)
+	if err := cmp.Or(err, undecoded, settings.Decode([]byte(textfile.ToLF(text)))); err != nil {
+		file := filepath.Join(dir, SettingsFile)
+		return projectfile.Settings{}, text, textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
 	}
-	file := filepath.Join(p.Dir, SettingsFile)
+	return settings, text, nil
+}
+
+// readPrelude returns the prelude's path from the settings, or "". It also sets p.Warnings.
+func (p *Project) readPrelude(fsys fs.FS) (string, error) {
+	settings, text, err := readSettings(p.Dir, fsys)
 	for _, warning := range projectfile.Warnings([]byte(text)) {
-		p.Warnings = append(p.Warnings, file+": "+warning)
+		p.Warnings = append(p.Warnings, filepath.Join(p.Dir, SettingsFile)+": "+warning)
 	}
-	var settings struct{ Prelude string }
-	if err == nil && (json.Unmarshal([]byte(text), &settings) != nil || settings.Prelude == "") {
-		err = new(projectfile.Settings).Decode([]byte(text))
-	}
-	if err != nil {
-		return "", textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
-	}
-	return settings.Prelude, nil
+	return settings.Prelude, err
 }
 
 func (l *loader) read(name string) (string, error) {

@@ -65,13 +65,15 @@ func TestBrokenIncludes(t *testing.T) {
 // No script is read without its prelude because of a mistake in the settings.
 func TestMalformedSettings(t *testing.T) {
 	for text, want := range map[string]string{
-		`{prelude: "p.lua"}`:            "line 1",
-		`{'prelude': 'p.lua'}`:          "line 1",
-		`{“prelude”: “p.lua”}`:          "line 1",
-		"{\n\"prelude\": \"p.lua\",\n}": "line 2: JSON allows no trailing comma",
-		`{"prel`:                        "line 1",
-		"":                              "want one JSON object",
-		"\xff\xfe{":                     "UTF-16",
+		`{prelude: "p.lua"}`:                       "line 1",
+		`{'prelude': 'p.lua'}`:                     "line 1",
+		`{“prelude”: “p.lua”}`:                     "line 1",
+		"{\n\"prelude\": \"p.lua\",\n}":            "line 2: JSON allows no trailing comma",
+		`{"prelude": "p.lua", "prelude": "a.lua"}`: "duplicate",
+		"{\r\n\"prelude\": \"p.lua\",\r\n}":        "line 2: JSON allows no trailing comma",
+		`{"prel`:                                   "line 1",
+		"":                                         "want one JSON object",
+		"\xff\xfe{":                                "UTF-16",
 	} {
 		dir := folder(t, map[string]string{"a.lua": "return x", "p.lua": "local x = 1", project.SettingsFile: text})
 		_, inDir := project.Read(dir)

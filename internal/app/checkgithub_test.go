@@ -32,5 +32,5 @@ func TestProjectErrorsAreAnnotated(t *testing.T) {
 func TestBrokenLintSettingsAreAnnotated(t *testing.T) {
 	t.Setenv("GITHUB_WORKSPACE", "")
 	run := inProject(t, map[string]string{"a.lua": "", "evald-check.json": "{"})
-	run(1, "::error file=evald-check.json,title=project::", "check", "--github")
+	run(1, "::error file=evald-check.json,line=1,title=project::", "check", "--github")
 }

@@ -31,8 +31,8 @@ type Client struct {
 	Out      string `json:"out"` // relative to the project's directory
 }
 
-// Decode sets the fields that text has. It checks the syntax and the types, but not the values. It ignores unknown fields: see Warnings.
-func (s *Settings) Decode(text []byte) error {
+// CheckSyntax fails unless text, whose lines end in LF, is one JSON object. It serves all of a project's JSON files.
+func CheckSyntax(text []byte) error {
 	in := jsontext.NewDecoder(bytes.NewReader(text)) // unlike encoding/json, it refuses duplicate names and invalid UTF-8
 	value, err := in.ReadValue()
 	if bad := new(jsontext.SyntacticError); errors.As(err, &bad) {
@@ -43,6 +43,14 @@ func (s *Settings) Decode(text []byte) error {
 	}
 	if _, err := in.ReadToken(); err != io.EOF {
 		return errors.New("want one JSON object, and nothing after it")
+	}
+	return nil
+}
+
+// Decode sets the fields that text has. It checks the syntax and the types, but not the values. It ignores unknown fields: see Warnings.
+func (s *Settings) Decode(text []byte) error {
+	if err := CheckSyntax(text); err != nil {
+		return err
 	}
 	if err := json.Unmarshal(text, s); err != nil {
 		what := strings.TrimPrefix(err.Error(), "json: ")
