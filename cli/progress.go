@@ -14,7 +14,8 @@ import (
 	"github.com/evald/evald/internal/base/termtext"
 )
 
-// progress draws one line that overwrites itself.
+// progress draws one line that overwrites itself. Unlike schollz/progressbar, it continues past a total that was an estimate, and
+// never wraps.
 type progress struct {
 	w     io.Writer
 	step  string

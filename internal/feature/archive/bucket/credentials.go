@@ -95,7 +95,8 @@ var (
 	iniKey     = regexp.MustCompile(`^(\w+)[\s\pZ]*[=:](.*)`)
 )
 
-// parseProfile returns a profile's keys. Its errors do not quote the text.
+// parseProfile returns a profile's keys. Its errors name the line, and do not quote it. gopkg.in/ini.v1 does the opposite, and
+// either cuts a secret at # or keeps a comment that follows a tab.
 func parseProfile(text, profile string) (k keys, _ error) {
 	fields := map[string]*string{"aws_access_key_id": &k.access, "aws_secret_access_key": &k.secret, "aws_session_token": &k.token}
 	found, inside := false, false
