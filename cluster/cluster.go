@@ -91,3 +91,6 @@ type Change struct {
 	Add    Node   // Its ID and address. It copies the data first, and votes when it has nearly caught up
 	Remove uint64 // with Add: removed in the moment when the new node gets its vote
 }
+
+// TooOld follows the name of a node whose release cannot run in one cluster with this one.
+const TooOld = "runs an older evald: a rolling upgrade starts from 0.7.0. Upgrade all nodes to 0.7.0 first, or stop all and upgrade them"

@@ -46,11 +46,10 @@ type copied struct {
 type wantedFiles struct {
 	Copy copied
 	Have []string
-	Room *int64 `json:",omitempty"` // bytes that the receiver's disk can take; nil: unknown, or a release up to 0.3.0
+	Room *int64 `json:",omitempty"` // bytes that the receiver's disk can take; nil: unknown
 
-	// Releases up to 0.4.0 have neither of these.
 	Parts    map[string]int64 `json:",omitempty"` // how many bytes it has of incomplete files
-	Confirms bool             `json:",omitempty"` // it sends a byte when the copy is on its disk
+	Confirms bool             `json:",omitempty"` // always true. A sender of 0.7.0 otherwise does not wait for the receiver's last byte
 }
 type copiedFile struct {
 	Name string
@@ -91,7 +90,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 	}
 	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
-	c, err := r.open(ctx, classBulk, wantCopy)
+	c, err := r.open(ctx, classBulk)
 	if err != nil {
 		return err
 	}

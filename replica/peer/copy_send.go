@@ -72,7 +72,7 @@ func (t *Transport) sendCopy(c net.Conn, to cluster.Node) {
 		out.offered.Store(true)
 		err = sendFiles(&copyWriter{t: t, conn: c, node: to.ID, index: out.Index}, store, wanted)
 	}
-	if err == nil && wanted.Confirms { // the last megabytes may still be on their way
+	if err == nil { // the receiver sends a byte when the copy is on its disk. The last megabytes may still be on their way
 		_ = c.SetReadDeadline(time.Now().Add(copyKept))
 		_, err = io.ReadFull(c, make([]byte, 1))
 	}

@@ -36,8 +36,8 @@ func (t *Transport) reach(ctx, life context.Context, n cluster.Node, greet func(
 				refusal = alternate.dial(ctx, own(life, nc), n.Host, greet)
 			}
 		}
-		if refusal == nil || errors.Is(refusal, errReleased) {
-			return refusal
+		if refusal == nil {
+			return nil
 		}
 		hosts = slices.Delete(slices.Clone(hosts), i, i+1)
 	}

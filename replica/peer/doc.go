@@ -2,13 +2,11 @@
 //
 // Two nodes have one connection for each class of traffic, and both use it (remote.go, channel.go). Proxied clients, snapshots and the
 // services of shards are streams on those (stream.go). On every connection both nodes first prove that they know the cluster's secret
-// (handshake.go), and then say who they are (hello.go). Older releases get the connections that they know (released.go).
+// (handshake.go), and then say who they are (hello.go). A dialer without the other's ID gets its own connection (direct.go).
 //
 // # Multiplexing
 //
 // Streams use smux, which has a window for each stream, so a slow reader holds up no other. It lacks a stream reset, which our frames add.
 // yamux has one, but is not under a permissive licence. The streams of a connection share a buffer of 2 GB, so those that have not been
 // read for longest are reset before it fills (unread.go).
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package peer

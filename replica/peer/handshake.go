@@ -16,6 +16,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/evald/evald/cluster"
 )
 
 // This file authenticates and encrypts a connection between two nodes.
@@ -32,9 +34,9 @@ import (
 
 // The versions of the peer protocol.
 const (
-	sessionProtocol = 2 // see released.go
-	channelProtocol = 3 // see channel.go
-	protocol        = channelProtocol
+	protocol = 3
+	// refusedProtocol has the same handshake and hellos. A listener completes them only to tell the dialer why it is refused.
+	refusedProtocol = 2
 )
 
 const (
@@ -47,6 +49,7 @@ const (
 var (
 	errSecret  = refused{"it has a different cluster-secret"}
 	errForeign = refused{"it is not an evald node"}
+	errTooOld  = refused{"it " + cluster.TooOld}
 )
 
 // handshaker is a node's side of its handshakes. Any goroutine may use it.
@@ -68,7 +71,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &handshaker{keys: o.keys, oldest: sessionProtocol, newest: cmp.Or(o.newest, protocol), certified: o.TLS, anonymous: &tls.Config{
+	h := &handshaker{keys: o.keys, oldest: refusedProtocol, newest: cmp.Or(o.newest, protocol), certified: o.TLS, anonymous: &tls.Config{
 		Certificates:                []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
 		InsecureSkipVerify:          true, // prove authenticates the session
 		MinVersion:                  tls.VersionTLS13,
@@ -167,7 +170,7 @@ func greet(nc net.Conn, mine, theirs []byte, dialer bool) error {
 func (h *handshaker) negotiate(first, last byte) (byte, error) {
 	switch {
 	case last < h.oldest:
-		return 0, refusedf("it runs an older evald (node protocol %d, this one needs %d): upgrade it", last, h.oldest)
+		return 0, errTooOld
 	case first > h.newest:
 		return 0, refusedf("it runs a newer evald (node protocol %d, this one has %d): upgrade this node", first, h.newest)
 	}

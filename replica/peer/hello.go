@@ -28,7 +28,7 @@ type hello struct {
 	To      uint64 `json:",omitempty"` // the node that the dialer wants to reach, 0 for whoever answers
 	Leader  string `json:",omitempty"` // address of the node that leads, as far as known
 	Now     int64  // unix ms
-	Session string `json:",omitempty"` // see session.go. A listener that has sessions repeats the dialer's
+	Session string `json:",omitempty"` // see session.go. The listener repeats the dialer's
 	Refusal string `json:",omitempty"` // why the listener refuses
 
 	Boot  string `json:",omitempty"` // random for each start, so that two processes with one ID can be told apart
@@ -43,9 +43,6 @@ type hello struct {
 // What a dialer may want. Nothing: it has learned from the answer what it wanted to know.
 const (
 	wantChannel    = "channel"
-	wantMessages   = "messages"
-	wantCopy       = "copy"
-	wantClients    = "clients"
 	wantToJoin     = "join"
 	wantShard      = "shard"
 	wantHeartbeats = "heartbeats"
@@ -85,6 +82,9 @@ func (t *Transport) view() *cluster.View {
 
 // introduce is the dialer's half of the hellos.
 func (t *Transport) introduce(c *secured, request hello) (hello, error) {
+	if c.version < protocol {
+		return hello{}, errTooOld
+	}
 	mine := t.hello()
 	mine.Want, mine.To, mine.Session, mine.Class, mine.Shard = request.Want, request.To, request.Session, request.Class, request.Shard
 	if request.Want == wantToJoin && t.opts.Admission != nil {
@@ -112,6 +112,11 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 	}
 	t.noteSecret(c, theirs)
 	mine := t.hello()
+	if c.version < protocol {
+		mine.Refusal = theirs.Addr() + " " + cluster.TooOld
+		t.log.printf("refused a connection from %s: %s", from, mine.Refusal)
+		return theirs, errors.Join(writeJSON(c, mine), errTooOld)
+	}
 	if mine.Session = theirs.Session; theirs.Want == wantShard || theirs.Want == wantHeartbeats || theirs.Shard {
 		err := t.welcomeAnyGroup(c, mine, &theirs)
 		return theirs, err

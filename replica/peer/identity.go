@@ -26,7 +26,7 @@ type Identity struct {
 	Founder bool `json:",omitempty"` // the node has to found the cluster, with what its store holds
 	Member  bool `json:",omitempty"` // the node is or was a member: its store says of which nodes the cluster consists
 
-	PeerPort int `json:",omitempty"` // 0 in releases up to 0.3.0, whose peer port is always the default
+	PeerPort int `json:",omitempty"` // 0: the default
 }
 
 // Node returns the node's id and address.

@@ -308,11 +308,6 @@ func (t *Transport) takeIn(theirs hello) string {
 	return ""
 }
 
-// Identify is IdentifyNode for a node with the default peer port.
-func (t *Transport) Identify(host string, port int) (uint64, error) {
-	return t.IdentifyNode(cluster.Node{Host: host, Port: port})
-}
-
 // IdentifyNode returns the id of the node with the address of n, if that node could join this one's cluster.
 func (t *Transport) IdentifyNode(n cluster.Node) (uint64, error) {
 	theirs, err := t.ask(t.ctx, n.FullAddr(), "")

@@ -73,7 +73,7 @@ func TestSecretsKeepARandomSalt(t *testing.T) {
 	}
 }
 
-// The other node has a random salt, as 0.5.0 has even without a secret.
+// The other node has a random salt, as every node with a secret has.
 func TestFixedSaltMeetsRandomSalt(t *testing.T) {
 	for secret, want := range map[string]error{"": nil, "s": errSecret} {
 		keys, err := newKeyring(secret, salt{})

@@ -4,7 +4,6 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -31,25 +30,22 @@ func (t *Transport) Members(nodes []cluster.Node) {
 		group[n.ID] = r
 	}
 	for id, r := range old {
-		switch from := t.from[id]; {
+		switch {
 		case group[id] == r:
-		case group[id] == nil && !r.member && t.connected(r):
+		case group[id] == nil && !r.member && r.connected():
 			group[id] = r
 		default:
 			r.end() // if it was removed and connects again, it is told so
-			if group[id] == nil && from != nil {
-				from.Close()
-			}
 		}
 	}
 	t.group.Store(&group)
 }
 
-// connected reports whether the other node has a connection with this one. t.mu is held.
-func (t *Transport) connected(r *remote) bool {
+// connected reports whether the other node has a connection with this one.
+func (r *remote) connected() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.channels) > 0 || t.from[r.id] != nil
+	return len(r.channels) > 0
 }
 
 // answerable returns the remote of a node that has connected, or nil if that is this node. t.mu is held.
@@ -67,7 +63,7 @@ func (t *Transport) answerable(n cluster.Node) *remote {
 func (t *Transport) forgetStranger(r *remote) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if group := *t.group.Load(); time.Since(r.born) > idleTime && !r.member && !t.connected(r) && group[r.id] == r {
+	if group := *t.group.Load(); time.Since(r.born) > idleTime && !r.member && !r.connected() && group[r.id] == r {
 		group = maps.Clone(group)
 		delete(group, r.id)
 		t.group.Store(&group)
@@ -89,18 +85,13 @@ func (t *Transport) member(id uint64) (*remote, error) {
 	return nil, fmt.Errorf("node %x is not a member", id)
 }
 
-// open returns a stream to a node of the group. To a node without channels it dials a connection, with the hello want.
-func (r *remote) open(ctx context.Context, c class, want string) (net.Conn, error) {
-	if !r.released.Load() {
-		ch, err := r.connect(ctx, c)
-		if err == nil {
-			return ch.mux.open()
-		}
-		if !errors.Is(err, errReleased) {
-			return nil, err
-		}
+// open returns a new stream on the channel of a class.
+func (r *remote) open(ctx context.Context, c class) (net.Conn, error) {
+	ch, err := r.connect(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return r.dialReleased(ctx, want)
+	return ch.mux.open()
 }
 
 // A linkedReplica is a Replica that adapts to the network.

@@ -19,22 +19,13 @@ const (
 	maxMessage = 256 << 20
 )
 
-// A messageConn is a *channel, or the *secured of a release without channels.
-type messageConn interface {
-	io.ReadWriter
-	idle() bool // nothing waits for the socket
-	writeNow(p []byte) (all bool, err error)
-	flush() error
-	more() bool
-}
-
 // A sender sends one class of messages to one node. They wait while a connection is being dialled. They are dropped if that fails, or if
 // too many wait: Raft repeats what matters, and must never wait for a node.
 type sender struct {
 	remote *remote
 	class  class
-	conn   atomic.Pointer[messageConn] // nil: none
-	wake   chan struct{}               // of run
+	conn   atomic.Pointer[channel] // nil: none
+	wake   chan struct{}           // of run
 
 	mu    sync.Mutex
 	queue []*raftpb.Message
@@ -58,11 +49,7 @@ func classOf(m *raftpb.Message) class {
 func (t *Transport) Send(messages []*raftpb.Message) {
 	group := *t.group.Load()
 	for _, m := range messages {
-		switch r := group[m.GetTo()]; {
-		case r == nil:
-		case r.released.Load():
-			r.senders[classLog].add(m)
-		default:
+		if r := group[m.GetTo()]; r != nil {
 			r.senders[classOf(m)].add(m)
 		}
 	}
@@ -91,13 +78,11 @@ func (s *sender) add(m *raftpb.Message) {
 }
 
 // use sets the connection, which may be nil.
-func (s *sender) use(c messageConn) {
-	if c == nil {
-		s.conn.Store(nil)
-		return
+func (s *sender) use(c *channel) {
+	s.conn.Store(c)
+	if c != nil {
+		signal(s.wake)
 	}
-	s.conn.Store(&c)
-	signal(s.wake)
 }
 
 // send sends what is queued. If the socket does not take it at once, run continues. To wake run for every message would take
@@ -111,7 +96,7 @@ func (s *sender) send() {
 		return
 	}
 	if bytes < writeSize && s.writing.TryLock() {
-		all := (*c).idle() && s.sendNow(*c)
+		all := c.idle() && s.sendNow(c)
 		s.writing.Unlock()
 		if all {
 			return
@@ -121,7 +106,7 @@ func (s *sender) send() {
 }
 
 // sendNow reports whether the socket has taken everything.
-func (s *sender) sendNow(c messageConn) bool {
+func (s *sender) sendNow(c *channel) bool {
 	s.taken = s.take(s.taken)
 	s.frames = s.frames[:0]
 	for _, m := range s.taken {
@@ -161,14 +146,14 @@ func (s *sender) run() {
 		case <-s.remote.ctx.Done():
 			return
 		}
-		if c := s.conn.Load(); c != nil && s.sendAll(*c) != nil { // its reader notices that too
+		if c := s.conn.Load(); c != nil && s.sendAll(c) != nil { // its reader notices that too
 			s.lost()
 		}
 	}
 }
 
 // sendAll sends what is queued, and waits for the socket.
-func (s *sender) sendAll(c messageConn) error {
+func (s *sender) sendAll(c *channel) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if err := c.flush(); err != nil {
@@ -203,7 +188,7 @@ func appendMessage(buf []byte, m *raftpb.Message) []byte {
 }
 
 // receive gives the messages of a node to the replica, until the connection ends.
-func (t *Transport) receive(c messageConn, from uint64) {
+func (t *Transport) receive(c *channel, from uint64) {
 	var reading handoff.Job
 	ended := make(chan struct{})
 	read := func() {

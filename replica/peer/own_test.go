@@ -5,25 +5,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/testwait"
 )
-
-func TestList(t *testing.T) {
-	got, err := ParseList("a:6379, b:6379,[::1]:7000")
-	if want := []string{"a:6379", "b:6379", "[::1]:7000"}; !slices.Equal(got, want) || err != nil {
-		t.Errorf("%q, %v", got, err)
-	}
-	for list, want := range map[string]string{"": "HOST:PORT", "a": "HOST:PORT", ":6379": "HOST:PORT", "a:0": "HOST:PORT",
-		"a:55536": "at most 55535", "a:1,b:1,a:1": "a:1 twice"} {
-		if _, err := ParseList(list); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %s", list, err, want)
-		}
-	}
-}
 
 func TestLocate(t *testing.T) {
 	for _, tt := range []struct {
@@ -40,6 +26,10 @@ func TestLocate(t *testing.T) {
 		{"a:6379,b:1000", 80, "would be -5299"},
 		{"a:6379", 6379, "must differ"},
 		{"a:6379@1,a:6379@2", 0, "a:6379 twice"},
+		{"", 0, "HOST:PORT"},
+		{"a", 0, "HOST:PORT"},
+		{":6379", 0, "HOST:PORT"},
+		{"a:0", 0, "HOST:PORT"},
 		{"a:6379@", 0, "is not HOST:PORT"},
 		{"a:6379@65536", 0, "is not HOST:PORT"},
 	} {

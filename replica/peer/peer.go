@@ -99,7 +99,6 @@ type Transport struct {
 	misfits           atomic.Int32 // see considerRejoin
 	boot              string       // see hello.Boot
 	names             redial.Resolver
-	handshakes        chan struct{} // a semaphore, see maxHandshakes
 	stalls            atomic.Int64
 	electionTimeout   atomic.Int64
 	pace              pace
@@ -107,7 +106,6 @@ type Transport struct {
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet
-	from    map[uint64]net.Conn   // on which the messages of a node without channels come in
 	others  map[uint64]*remote    // the processes of shards
 	out     map[uint64]*outCopy   // copies of the store that other nodes fetch
 }
@@ -129,9 +127,8 @@ func Listen(o Options) (*Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for other nodes: %w", err)
 	}
-	t := &Transport{opts: o, handshaker: h, listener: l, pending: map[net.Conn]struct{}{}, from: map[uint64]net.Conn{},
-		out: map[uint64]*outCopy{}, others: map[uint64]*remote{}, started: time.Now(), boot: rand.Text(),
-		handshakes: make(chan struct{}, maxHandshakes)}
+	t := &Transport{opts: o, handshaker: h, listener: l, pending: map[net.Conn]struct{}{},
+		out: map[uint64]*outCopy{}, others: map[uint64]*remote{}, started: time.Now(), boot: rand.Text()}
 	t.Tune(o.ElectionTimeout, cmp.Or(o.SnapshotRate, defaultCopyRate))
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.log.print = o.Logf
@@ -171,7 +168,7 @@ func (t *Transport) Dial(node uint64) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.open(r.ctx, classStreams, wantClients)
+	return r.open(r.ctx, classStreams)
 }
 
 // Accept names the function that takes the connections which other servers have dialled. f runs on a goroutine of its own
@@ -270,7 +267,7 @@ func (t *Transport) serve(nc net.Conn) (taken bool) {
 		return false
 	}
 	if theirs.Want != wantChannel {
-		return t.serveReleased(c, theirs)
+		return t.serveDirect(c, theirs)
 	}
 	theirs.remote.add(c, theirs.Class, false, theirs.Boot)
 	return true
@@ -289,14 +286,4 @@ func (t *Transport) serveStream(r *remote, s *stream) {
 	default:
 		s.Abort()
 	}
-}
-
-// greet opens a connection that is no channel, and exchanges the hellos. ctx bounds that, and life the connection.
-func (t *Transport) greet(ctx, life context.Context, n cluster.Node, request hello) (c *secured, theirs hello, err error) {
-	err = t.reach(ctx, life, n, func(conn *secured) (err error) {
-		c = conn
-		theirs, err = t.introduce(c, request)
-		return err
-	})
-	return c, theirs, err
 }

@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/evald/evald/cluster"
@@ -44,9 +43,6 @@ const (
 	dialGap = 10 * time.Millisecond
 )
 
-// errReleased says that the other node runs a release up to 0.4.0, which has no channels.
-var errReleased = errors.New("it speaks an older peer protocol")
-
 type remote struct {
 	t     *Transport
 	id    uint64
@@ -55,9 +51,8 @@ type remote struct {
 	ctx   context.Context
 	end   context.CancelFunc
 
-	member   bool        // Members has named it. Guarded by Transport.mu
-	released atomic.Bool // see errReleased
-	senders  [2]sender   // of classControl and classLog
+	member  bool      // Members has named it. Guarded by Transport.mu
+	senders [2]sender // of classControl and classLog
 
 	mu       sync.Mutex
 	node     cluster.Node
@@ -168,9 +163,6 @@ func (r *remote) keep(c class) {
 			return
 		}
 		_, err := r.connect(r.ctx, c)
-		if errors.Is(err, errReleased) && c == classControl {
-			err = r.runReleased()
-		}
 		if err == nil {
 			retry = 0
 		} else if r.ctx.Err() == nil {
@@ -245,7 +237,6 @@ func (r *remote) add(c *secured, class class, dialled bool, boot string) {
 	if class >= classStreams {
 		ch.multiplex(&t.log)
 	}
-	r.released.Store(false)
 	r.change(func() {
 		for _, old := range r.channels {
 			if old.boot != boot || old.class == class && old.dialled == dialled {
@@ -264,11 +255,7 @@ func (r *remote) change(f func()) {
 	defer r.mu.Unlock()
 	f()
 	for c := range r.senders {
-		if ch := r.newest(class(c)); ch != nil {
-			r.senders[c].use(ch)
-		} else if !r.released.Load() {
-			r.senders[c].use(nil)
-		}
+		r.senders[c].use(r.newest(class(c)))
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -355,10 +342,6 @@ func (r *remote) check(channels []*channel) time.Duration {
 func (r *remote) dial(n cluster.Node, c class) error {
 	t := r.t
 	return t.reach(r.ctx, r.ctx, n, func(conn *secured) error {
-		if conn.version < channelProtocol {
-			r.released.Store(true)
-			return errReleased
-		}
 		theirs, err := t.introduce(conn, hello{Want: wantChannel, Class: c, Shard: r.shard, To: r.id})
 		switch {
 		case theirs.ID == 0 || theirs.ID == r.id:

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -84,44 +85,34 @@ func TestOneWorkingDirection(t *testing.T) {
 	mustEcho(t, c, err)
 }
 
-func TestWithReleasedProtocol(t *testing.T) {
-	testtier.Slow(t)
+func TestOldPeerIsRefused(t *testing.T) {
 	t.Parallel()
-	old := newNode(t, 2, freePort(t), func(o *Options) { o.newest = sessionProtocol })
-	a := newNode(t, 1, freePort(t), nil)
-	for _, n := range []*node{a, old} {
-		n.store = writeStore(t, 1)
-		n.Attach(n)
-		n.Accept(echo)
-		n.AcceptShards(echo)
-		n.Members([]cluster.Node{a.member(), old.member()})
-	}
-	reaches(t, a, old)
-	reaches(t, old, a)
-	var clients sync.WaitGroup
-	for range 3 * maxStrangers {
-		clients.Go(func() {
-			c, err := a.Dial(2)
-			mustEcho(t, c, err)
+	const want = "a rolling upgrade starts from 0.7.0"
+	for _, version := range []byte{1, refusedProtocol} {
+		var logged atomic.Bool
+		a := newNode(t, 1, freePort(t), func(o *Options) {
+			o.Logf = func(format string, args ...any) {
+				logged.CompareAndSwap(false, strings.Contains(fmt.Sprintf(format, args...), want))
+			}
 		})
-	}
-	clients.Wait()
-	c, err := a.DialNode(t.Context(), old.member())
-	mustEcho(t, c, err)
-	if err := a.FetchCopy(2); err != nil {
-		t.Error(err)
-	}
+		old := newNode(t, 2, freePort(t), func(o *Options) { o.newest = version })
+		for _, n := range []*node{a, old} {
+			n.AcceptShards(echo)
+		}
 
-	old.Close()
-	upgraded := newNode(t, 2, old.Port, nil)
-	upgraded.Attach(upgraded)
-	upgraded.Accept(echo)
-	reaches(t, a, upgraded)
-	testwait.For(t, "a stream after the upgrade", func() bool {
-		c, err := a.Dial(2)
-		_, shared := c.(*stream)
-		return err == nil && c.Close() == nil && shared
-	})
+		var answer hello
+		err := old.reach(t.Context(), t.Context(), a.member(), func(c *secured) error {
+			return errors.Join(writeJSON(c, hello{Self: old.Self, Want: wantShard}), readJSON(c, &answer), c.Close())
+		})
+		if version == refusedProtocol && !strings.Contains(answer.Refusal, want) { // protocol 1 has no way to tell
+			t.Errorf("a dialer of protocol %d is told %q (%v), want %q", version, answer.Refusal, err, want)
+		}
+		testwait.For(t, "the refusal in the log", logged.Load)
+
+		if _, err := a.DialNode(t.Context(), old.member()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("dial a node of protocol %d: %v, want %q", version, err, want)
+		}
+	}
 }
 
 func TestManyStreamsAndASlowReader(t *testing.T) {

@@ -2,7 +2,7 @@ package peer
 
 // Rotation of the secret. A node may have a second, alternate secret. As a listener it accepts a proof of either. As a dialer it
 // proves its own secret first, and if that is refused, dials again with the alternate. So two nodes connect in both directions
-// if they share any secret. The handshake is unchanged on the wire, so the other node may run a release without alternates.
+// if they share any secret.
 //
 // A dialer does not remember which secret a node took. That costs a second handshake during a rotation, but a connection then uses
 // the alternate only if one of its ends lacks the other's main secret. AlternatePeers relies on this. A listener that drops a
@@ -61,11 +61,7 @@ func (a *alternateConns) add(peer string, socket syscall.RawConn) {
 	if a.byPeer == nil {
 		a.byPeer = map[string][]syscall.RawConn{}
 	}
-	sockets := a.byPeer[peer]
-	if len(sockets) == cap(sockets) { // not each time: older releases have a connection for each proxied client
-		sockets = slices.DeleteFunc(sockets, isClosed)
-	}
-	a.byPeer[peer] = append(sockets, socket)
+	a.byPeer[peer] = append(slices.DeleteFunc(a.byPeer[peer], isClosed), socket)
 }
 
 func (a *alternateConns) peers() (list []string) {

@@ -12,9 +12,9 @@ import (
 )
 
 // nodeWith returns a node with a secret and an alternate. All share one salt, so that a listener derives no key.
-func nodeWith(t *testing.T, id uint64, secrets [2]string, newest byte) *node {
+func nodeWith(t *testing.T, id uint64, secrets [2]string) *node {
 	n := newNode(t, id, freePort(t), func(o *Options) {
-		o.Secret, o.AlternateSecret, o.Salt, o.newest = secrets[0], secrets[1], testKey().salt, newest
+		o.Secret, o.AlternateSecret, o.Salt = secrets[0], secrets[1], testKey().salt
 		if o.Secret != "s" {
 			o.keys = nil
 		}
@@ -29,12 +29,10 @@ func TestAlternateSecret(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
 		a, b               [2]string
-		newest             byte // of b
 		refused            bool
 		aReports, bReports bool
 	}{
 		{name: "first restart", a: [2]string{"new", "s"}, b: [2]string{"s"}, aReports: true},
-		{name: "with 0.4.0", a: [2]string{"new", "s"}, b: [2]string{"s"}, newest: sessionProtocol, aReports: true},
 		{name: "both restarted", a: [2]string{"s", "old"}, b: [2]string{"s", "old"}},
 		{name: "second restart", a: [2]string{"s"}, b: [2]string{"s", "old"}},
 		{name: "mistyped new secret", a: [2]string{"new", "s"}, b: [2]string{"nwe", "s"}, aReports: true, bReports: true},
@@ -45,7 +43,7 @@ func TestAlternateSecret(t *testing.T) {
 		{name: "nothing shared", a: [2]string{"s", "old"}, b: [2]string{"x", "y"}, refused: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a, b := nodeWith(t, 1, tt.a, 0), nodeWith(t, 2, tt.b, tt.newest)
+			a, b := nodeWith(t, 1, tt.a), nodeWith(t, 2, tt.b)
 			for _, ends := range [][2]*node{{a, b}, {b, a}} {
 				c, _, err := ends[0].greet(t.Context(), t.Context(), ends[1].member(), hello{Want: wantShard})
 				if tt.refused {
@@ -79,7 +77,7 @@ func checkReport(t *testing.T, n, other *node, reports bool) {
 	}
 }
 
-// A node of 0.4.0 dials once for each proxied client, so a listener must not derive a key each time. Strangers get no cache entry.
+// A node dials several connections, so a listener must not derive a key each time. Strangers get no cache entry.
 func TestBothKeysAreCached(t *testing.T) {
 	testtier.Slow(t)
 	listener := patientHandshaker(t, Options{Secret: "new", AlternateSecret: "s"})

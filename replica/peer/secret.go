@@ -24,8 +24,7 @@ const (
 	guessTime = 50 * time.Millisecond
 )
 
-// An empty secret needs no protection from guessing. So nodes without any secret share one salt, whose key is precomputed. To an earlier
-// release it is a salt like any other.
+// An empty secret needs no protection from guessing. So nodes without any secret share one salt, whose key is precomputed.
 const (
 	noSecretSalt = "evald: no secret"
 	noSecretKey  = "554224cf15c389152dd6a9e3d60748fa59690845871472934d6f3bff7957c6b2"

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -49,14 +48,6 @@ func patientHandshaker(t testing.TB, o Options) *handshaker {
 	return h
 }
 
-// eachProtocol runs a test for nodes whose newest protocol is each of the versions.
-func eachProtocol(t *testing.T, test func(t *testing.T, secret *handshaker)) {
-	h := key(t, "s")
-	for _, h.newest = range []byte{sessionProtocol, protocol} {
-		t.Run(fmt.Sprint("protocol ", h.newest), func(t *testing.T) { test(t, h) })
-	}
-}
-
 // meet lets two nodes authenticate each other, and returns both ends and both errors.
 func meet(dialer, listener net.Conn, secretOfDialer, secretOfListener *handshaker) (a, b *secured, errA, errB error) {
 	done := make(chan struct{})
@@ -73,9 +64,8 @@ func meet(dialer, listener net.Conn, secretOfDialer, secretOfListener *handshake
 	return a, b, errA, errB
 }
 
-func TestSecret(t *testing.T) { eachProtocol(t, testSecret) }
-
-func testSecret(t *testing.T, right *handshaker) {
+func TestSecret(t *testing.T) {
+	right := key(t, "s")
 	wrong := key(t, "wrong")
 	x, y := net.Pipe()
 	a, b, errA, errB := meet(x, y, key(t, "s"), right)
@@ -133,9 +123,8 @@ func TestStrangers(t *testing.T) {
 }
 
 // TestReplay plays back, to each end, what the other one has said on an earlier connection.
-func TestReplay(t *testing.T) { eachProtocol(t, testReplay) }
-
-func testReplay(t *testing.T, secret *handshaker) {
+func TestReplay(t *testing.T) {
+	secret := key(t, "s")
 	x, y := net.Pipe()
 	dialer, listener := &recorder{Conn: x}, &recorder{Conn: y}
 	a, b, errA, errB := meet(dialer, listener, secret, secret)
@@ -165,9 +154,8 @@ func testReplay(t *testing.T, secret *handshaker) {
 }
 
 // TestTampering changes single records of a connection.
-func TestTampering(t *testing.T) { eachProtocol(t, testTampering) }
-
-func testTampering(t *testing.T, secret *handshaker) {
+func TestTampering(t *testing.T) {
+	secret := key(t, "s")
 	for name, change := range map[string]func(p []byte) []byte{
 		"a byte changed":   func(p []byte) []byte { p[len(p)/2]++; return p },
 		"a length changed": func(p []byte) []byte { p[1]--; return p },
@@ -221,7 +209,7 @@ func TestProcessesDeriveDifferentKeys(t *testing.T) {
 func TestNoDowngrade(t *testing.T) {
 	alter := func(p []byte) []byte {
 		if len(p) == greetingSize {
-			p[len(magic)+1] = sessionProtocol
+			p[len(magic)+1] = refusedProtocol
 		}
 		return p
 	}
@@ -253,26 +241,25 @@ func TestProofIsBoundToSession(t *testing.T) {
 
 // more sees a record that has arrived whole, does not wait for a partial one, and loses nothing.
 func TestMoreWithPartialRecord(t *testing.T) {
-	eachProtocol(t, func(t *testing.T, h *handshaker) {
-		x, y := net.Pipe()
-		a, b, errA, errB := meet(x, y, h, h)
-		if errA != nil || errB != nil {
-			t.Fatal(errA, errB)
+	h := key(t, "s")
+	x, y := net.Pipe()
+	a, b, errA, errB := meet(x, y, h, h)
+	if errA != nil || errB != nil {
+		t.Fatal(errA, errB)
+	}
+	var sealed []byte
+	for i := range byte(3) {
+		a.seal([]byte{i})
+		sealed = append(sealed, a.rest...)
+	}
+	go func() {
+		x.Write(sealed[:len(sealed)-1])
+		x.Write(sealed[len(sealed)-1:])
+	}()
+	for i := range byte(3) {
+		var got [1]byte
+		if _, err := b.Read(got[:]); err != nil || got[0] != i || b.more() != (i == 0) {
+			t.Fatalf("record %d: %v, %v, more %v", i, got, err, b.more())
 		}
-		var sealed []byte
-		for i := range byte(3) {
-			a.seal([]byte{i})
-			sealed = append(sealed, a.rest...)
-		}
-		go func() {
-			x.Write(sealed[:len(sealed)-1])
-			x.Write(sealed[len(sealed)-1:])
-		}()
-		for i := range byte(3) {
-			var got [1]byte
-			if _, err := b.Read(got[:]); err != nil || got[0] != i || b.more() != (i == 0) {
-				t.Fatalf("record %d: %v, %v, more %v", i, got, err, b.more())
-			}
-		}
-	})
+	}
 }

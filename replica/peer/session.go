@@ -1,24 +1,25 @@
 package peer
 
-// How a connection that is no channel notices silence (released.go).
+// How a direct connection notices silence (direct.go).
 //
 // TCP needs minutes to give up on a peer that is gone. And when the network returns, it waits out its retransmission backoff, and then
 // delivers bytes that are long outdated. So all connections that a node dials to one address form a session, whose id is in their hellos.
 // One more connection of the session carries only heartbeats, in both directions. When they stop, both nodes reset all connections of the
 // session, which also discards their unsent bytes. Their users see an error and dial again, and that begins a new session.
 //
-// Heartbeats have their own connection so that a slow reader, such as a proxied client, cannot hold them up, and so that their cost does
-// not grow with the number of connections. Releases up to 0.3.0 have no sessions: their connections get TCP keepalives instead.
+// Heartbeats have their own connection so that a slow reader cannot hold them up, and so that their cost does not grow with the number of
+// connections.
 
 import (
 	"context"
 	"crypto/rand"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"time"
+
+	"github.com/evald/evald/cluster"
 )
 
 const (
@@ -134,27 +135,21 @@ func (s *session) beat(c *secured, dialer bool) error {
 	return err
 }
 
-// joinDialled adds a connection that this node has dialled to its session. dial must connect to the same node again.
-func (t *Transport) joinDialled(s *session, c *secured, theirs hello, dial func() (*secured, hello, error)) {
-	if theirs.Session == "" {
-		if tcp := c.tcp(); tcp != nil {
-			_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3})
-		}
-		return
-	}
-	if !s.add(c) {
-		return
-	}
+// watchDialled opens the heartbeat connection of a new session with n.
+func (t *Transport) watchDialled(s *session, n cluster.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
 		return
 	}
 	t.running.Go(func() {
-		beats, _, err := dial()
+		beats, theirs, err := t.greet(t.ctx, t.ctx, n, hello{Want: wantHeartbeats, Session: s.id})
 		if err != nil {
 			s.end(drainTime)
-		} else if errors.Is(s.beat(beats, true), os.ErrDeadlineExceeded) {
+			return
+		}
+		s.add(beats)
+		if errors.Is(s.beat(beats, true), os.ErrDeadlineExceeded) {
 			t.log.printf("%s has been silent for %v: closing the connections to it", theirs.Addr(), silenceTime)
 		}
 	})

@@ -49,32 +49,12 @@ func (t *Transport) dialShard(ctx context.Context, n cluster.Node, c class) (net
 	t.mu.Lock()
 	r := t.other(n)
 	t.mu.Unlock()
-	if !r.released.Load() {
+	conn, err := r.open(ctx, c)
+	if errors.Is(err, errReplaced) {
 		// A process that has taken the name of n gets the call, and so learns that n's cluster is still running.
-		if ch, err := r.connect(ctx, c); err == nil {
-			return ch.mux.open()
-		} else if !errors.Is(err, errReleased) && !errors.Is(err, errReplaced) {
-			return nil, err
-		}
-	}
-	conn, err := t.dialByName(ctx, n)
-	if err == nil && conn.(*secured).version >= channelProtocol {
-		r.released.Store(false)
+		return t.dialByName(ctx, n)
 	}
 	return conn, err
-}
-
-// dialByName opens a connection of its own, as releases without channels do.
-func (t *Transport) dialByName(ctx context.Context, n cluster.Node) (net.Conn, error) {
-	c, theirs, err := t.connect(ctx, t.ctx, n, wantShard, 0)
-	if err != nil {
-		return nil, err
-	}
-	if n.ID != 0 && theirs.ID != n.ID && theirs.Host != "" && theirs.Addr() != n.Addr() {
-		defer c.Close()
-		return nil, misdirected(n, c, theirs)
-	}
-	return c, nil
 }
 
 // other returns the remote of a shard process, and notes its address. t.mu is held.

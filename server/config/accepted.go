@@ -175,8 +175,6 @@ func shutdown() []Parameter {
 
 func others() []Parameter {
 	return []Parameter{
-		{Name: "cluster-legacy-handshake", PerNode: true, Default: "no", Value: Bool{new(bool)}, Mode: Immutable,
-			NoEffect: "Nodes always connect by TLS."},
 		{Name: "availability-zone", Default: "", Value: Text{new(string)}},
 		{Name: "extended-redis-compatibility", Default: "no", Value: Bool{new(bool)}},
 		{Name: "enable-module-command", Default: "no",
