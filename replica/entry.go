@@ -138,12 +138,9 @@ func ownTurn(e *raftpb.Entry, origin uint64) (turn uint64, own bool) {
 	return binary.LittleEndian.Uint64(d[10:]), true
 }
 
-// entryWall returns the wall clock of the node that proposed e, in unix ns. ok is false if e carries no rows.
-func entryWall(e *raftpb.Entry) (wall int64, ok bool) {
-	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) < entryHead {
-		return 0, false
-	}
-	return int64(binary.LittleEndian.Uint64(e.GetData()[18:])) * 1000, true
+// carriesRows reports whether e has rows, or a part of them.
+func carriesRows(e *raftpb.Entry) bool {
+	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) >= entryHead
 }
 
 // rowCount returns how many rows an entry has, 0 if they are not all in it.

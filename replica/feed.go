@@ -13,21 +13,7 @@ import (
 // feed gives a server's keyspace the committed entries that it lacks. They come from the log.
 type feed struct {
 	index  uint64 // the newest entry that the keyspace has
-	wall   int64  // the leader's wall clock at the newest rows that the keyspace has, in unix ns; 0: unknown
 	reader reader
-}
-
-// start says that the keyspace was loaded up to an entry.
-func (f *feed) start(log raft.Storage, index uint64) {
-	const lookBack = 64 // each election adds an entry without rows
-	f.index = index
-	for i := index; f.wall == 0 && i > 0 && index-i < lookBack; i-- {
-		entries, err := log.Entries(i, i+1, 0)
-		if err != nil || len(entries) == 0 {
-			return // the log begins later
-		}
-		f.wall, _ = entryWall(entries[0])
-	}
 }
 
 // ErrBehind is the error of Store.Follow when the log, whose size is limited, has dropped entries that the keyspace lacks. The tables
@@ -57,7 +43,6 @@ func (f *feed) next(log raft.Storage, readable uint64, w engine.RowWriter) (rest
 	for _, e := range entries {
 		rows, _, err := f.reader.next(e)
 		if err == nil && rows != nil {
-			f.wall, _ = entryWall(e)
 			err = writeRows(w, rows)
 		}
 		if err != nil {

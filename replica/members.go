@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // This file has the members of a cluster, and how they change.
@@ -135,7 +134,6 @@ var (
 	errSelf       = errors.New("this node is the leader; transfer leadership first")
 	errLastVoter  = errors.New("the last node that has the data cannot be removed")
 	errNoSuchNode = errors.New("the cluster has no such node")
-	errPeerPort   = errors.New("releases up to 0.3.0 reach only the default peer port: upgrade every node, and retry when all of them are up")
 )
 
 // change is a change of the members that this leader has proposed.
@@ -179,8 +177,6 @@ func (c *core) changeCluster(g cluster.Change, done func(error)) {
 			err = errSelf
 		case n.Replaces != 0 && c.members.node(n.Replaces) == nil:
 			err = errNoSuchNode
-		case n.PeerPort != 0 && !c.allowsPeerPort(&n):
-			err = errPeerPort
 		default:
 			err = c.proposeChange([]member{n}, single(raftpb.ConfChangeAddLearnerNode, n.ID))
 		}
@@ -201,16 +197,6 @@ func (c *core) changeCluster(g cluster.Change, done func(error)) {
 		return
 	}
 	c.change.done = done
-}
-
-// allowsPeerPort reports whether the members that stay could reach a new node at another peer port than the default.
-func (c *core) allowsPeerPort(n *member) bool {
-	if slices.ContainsFunc(c.members.Nodes, func(m member) bool { return m.PeerPort != 0 }) {
-		return true
-	}
-	return !slices.ContainsFunc(c.members.Nodes, func(m member) bool {
-		return m.ID != c.id && !n.takesPlaceOf(m) && c.formats[m.ID].format < storeformat.V8
-	})
 }
 
 // membersSettled reports whether no change of the members is on its way in the log of this leader.

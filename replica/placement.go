@@ -27,7 +27,7 @@ const (
 )
 
 // A nodeStatus is what a follower says of itself. It travels in the Index field of heartbeat responses, which the Raft library neither sets
-// nor reads. Releases up to 0.4.0 leave it 0.
+// nor reads. It is 0 until the first one arrives.
 type nodeStatus uint64
 
 const (

@@ -98,7 +98,7 @@ func (s *Store) Repair(a *engine.Applier) error {
 		if err := a.Repair(d, scan); err != nil {
 			return err
 		}
-		s.feed.start(n.log, index)
+		s.feed.index = index
 		n.lock()
 		defer n.unlock()
 		n.core.repaired(index)

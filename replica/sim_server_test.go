@@ -63,7 +63,7 @@ func (s *simServer) load() {
 	s.noise = enginetest.NewWorkload(ks, s.rng.Uint64())
 	s.noise.MaxUnits, s.noise.MaxOps, s.noise.KeepOthers = 1, 3, true
 	s.ks, s.applier = ks, ks.NewApplier()
-	s.feed.start(s.p.log, s.p.m.tables.rows.index)
+	s.feed.index = s.p.m.tables.rows.index
 	s.startClock()
 	s.p.core.setLastApplied(s.feed.index)
 }
@@ -215,7 +215,7 @@ func (s *simServer) repair() bool {
 	}
 	s.p.w.note("machine %d: the keyspace is repaired to entry %d", s.p.m.number, rows.index)
 	s.feed, s.wrote = feed{}, [groups]uint64{}
-	s.feed.start(s.p.log, rows.index)
+	s.feed.index = rows.index
 	s.p.core.repaired(rows.index)
 	s.p.w.compare(s)
 	return true

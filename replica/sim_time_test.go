@@ -37,7 +37,7 @@ type simGroup struct{ *simServer }
 
 func (s simGroup) Time(stored int64) (now int64, known bool) {
 	m, keeper := s.p.m, s.p.core.time
-	now, known = keeper.estimate(m.now(), stored, s.feed.wall)
+	now, known = keeper.estimate(m.now(), stored)
 	switch bug := m.w.bug; {
 	case bug == entryIsNow && s.heard != 0:
 		return m.now() + s.heard, true

@@ -14,7 +14,7 @@ import (
 )
 
 // space is what the core knows of the disks. A follower reports its own in heartbeat responses, in fields that the Raft library
-// neither sets nor reads: Reject is low, and LogTerm is growth plus 1. Releases up to 0.3.0 leave LogTerm 0.
+// neither sets nor reads: Reject is low, and LogTerm is growth plus 1.
 type space struct {
 	low              bool  // this node would refuse writes as the leader
 	growth, removals int64 // see persistence.Tables.Room and RoomForEntries
@@ -118,11 +118,9 @@ func (s *space) report(m *raftpb.Message) {
 
 // hear takes a report. The heartbeat that it answers may have overtaken the entries in flight, so they count against it.
 func (s *space) hear(m *raftpb.Message, inFlight int64) {
-	r := spaceReport{term: m.GetTerm(), low: m.GetReject(), limit: unlimited}
-	if r.low {
-		r.limit = 0
-	} else if n := m.GetLogTerm(); n != 0 {
-		if r.limit = s.total + int64(min(n-1, uint64(unlimited-s.total))); r.limit != unlimited {
+	r := spaceReport{term: m.GetTerm(), low: m.GetReject()}
+	if !r.low {
+		if r.limit = s.total + int64(min(m.GetLogTerm()-1, uint64(unlimited-s.total))); r.limit != unlimited {
 			r.limit -= inFlight
 		}
 	}

@@ -28,8 +28,7 @@ type stall struct {
 	logged bool  // that this node's disk has stalled
 }
 
-// A stallReport is the leader's. It travels in fields of heartbeats that the Raft library neither sets nor reads, and that releases up
-// to 0.6.0 leave 0.
+// A stallReport is the leader's. It travels in fields of heartbeats that the Raft library neither sets nor reads.
 type stallReport struct {
 	age     time.Duration // Index, in ms
 	causes  uint64        // RejectHint: a cluster.Cause for each voter, in the order of their ids

@@ -69,7 +69,7 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	if err != nil {
 		return err
 	}
-	s.feed.start(n.log, index)
+	s.feed.index = index
 	n.lock()
 	n.core.setLastApplied(index)
 	n.core.setHasKeyspace(true)
@@ -152,7 +152,7 @@ func (s *Store) Lead() bool {
 // Time estimates the leader's server time, in unix ns. stored is the keyspace's timestamp. If known is false, this node has not
 // heard of any leader's time, and now comes from wall clocks.
 func (s *Store) Time(stored int64) (now int64, known bool) {
-	return s.n.core.time.estimate(s.n.now(), stored, s.feed.wall)
+	return s.n.core.time.estimate(s.n.now(), stored)
 }
 
 // PublishTime takes the server's time, or 0 if it follows, and its wall clock. It returns the span of times that is neither
@@ -167,7 +167,7 @@ func (s *Store) Resign() (clean bool) {
 	defer s.n.unlock()
 	clean, lastApplied := s.n.core.stepDown()
 	s.feed = feed{}
-	s.feed.start(s.n.log, lastApplied)
+	s.feed.index = lastApplied
 	return clean
 }
 

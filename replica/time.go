@@ -54,9 +54,6 @@ type timekeeper struct {
 	sample sample
 
 	appended int64 // the rows in the log were all written before this
-	live     bool  // the newest of them arrived before their commit, so right after they were written
-	// The newest term with a leader of 0.2.0 or earlier, which sends no samples; 1 if such a node has only voted.
-	legacyTerm uint64
 
 	wall    int64 // this machine's wall clock, as an offset from the node's clock
 	reports map[uint64]wallReport
@@ -73,8 +70,8 @@ const (
 	sampleLifetime = int64(5 * time.Second)
 )
 
-// The sample travels in a field that raftpb.Message does not declare, and that older releases skip. It holds four little-endian
-// 64-bit numbers: the sample's term, time and age, and the sender's wall clock.
+// The sample travels in a field that raftpb.Message does not declare. It holds four little-endian 64-bit numbers: the
+// sample's term, time and age, and the sender's wall clock.
 const (
 	timeField = protowire.Number(1000)
 	timeBytes = 32
@@ -115,16 +112,12 @@ func (t *timekeeper) hear(now int64, m *raftpb.Message) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range m.GetEntries() {
-		if _, ok := entryWall(e); ok && m.GetType() == raftpb.MsgApp {
-			t.appended, t.live = now, e.GetIndex() > m.GetCommit() && e.GetTerm() == m.GetTerm()
+		if carriesRows(e) && m.GetType() == raftpb.MsgApp {
+			t.appended = now
 		}
 	}
 	field := timeOf(m)
 	if field == nil {
-		t.legacyTerm = max(t.legacyTerm, 1)
-		if m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat {
-			t.legacyTerm = max(t.legacyTerm, m.GetTerm())
-		}
 		return
 	}
 	number := func(i int) int64 { return int64(binary.LittleEndian.Uint64(field[8*i:])) }
@@ -171,7 +164,7 @@ func (t *timekeeper) publish(now int64, term uint64, serverTime, wall int64) (ea
 	defer t.mu.Unlock()
 	t.wall = wall - now
 	if serverTime != 0 {
-		t.appended, t.live = now, false
+		t.appended = now
 		if term >= t.sample.term {
 			t.sample = sample{term, serverTime, now}
 		}
@@ -179,20 +172,15 @@ func (t *timekeeper) publish(now int64, term uint64, serverTime, wall int64) (ea
 	return t.walls(now)
 }
 
-// estimate implements clock.Group's Time. storedWall is the leader's wall clock at the commit with the timestamp stored, or 0.
-func (t *timekeeper) estimate(now, stored, storedWall int64) (serverTime int64, known bool) {
+// estimate implements clock.Group's Time.
+func (t *timekeeper) estimate(now, stored int64) (serverTime int64, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s, since := t.sample, max(0, now-t.appended)
 	wall, _ := t.walls(now)
-	legacy := t.legacyTerm > s.term
 	switch {
-	case legacy && t.live:
-		return stored + since, true
-	case legacy && storedWall != 0: // an old leader's time keeps its distance from the wall clock
-		return stored + max(since, wall-storedWall), true
-	case legacy || s.term == 0 || s.time < stored-sampleLifetime:
-		return max(stored+since, wall), legacy
+	case s.term == 0 || s.time < stored-sampleLifetime:
+		return max(stored+since, wall), false
 	case s.time >= stored:
 		// Counting from the commit would undo a leader's slow correction. It only has to cover what clients have seen since.
 		since = min(since, engine.TimeWindow*1000)

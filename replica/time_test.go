@@ -32,9 +32,9 @@ func heartbeat(t *testing.T, from *timekeeper, id uint64, now int64) *raftpb.Mes
 	return got
 }
 
-func expectTime(t *testing.T, k *timekeeper, now, stored, storedWall int64, off time.Duration, known bool) {
+func expectTime(t *testing.T, k *timekeeper, now, stored int64, off time.Duration, known bool) {
 	t.Helper()
-	got, gotKnown := k.estimate(now, stored, storedWall)
+	got, gotKnown := k.estimate(now, stored)
 	if gotOff := time.Duration(got - timeEpoch - now); (gotOff-off).Abs() > 50*time.Millisecond || gotKnown != known {
 		t.Errorf("the estimate is off by %v, known %v; want %v, %v", gotOff, gotKnown, off, known)
 	}
@@ -47,31 +47,15 @@ func TestSampleThatWaitedForAPausedProcess(t *testing.T) {
 		leader.publish(at[0], 2, timeEpoch+at[0], timeEpoch+at[0])
 		follower.hear(at[1], heartbeat(t, leader, 1, at[0]))
 	}
-	expectTime(t, follower, 11*second, timeEpoch, 0, 0, true)
+	expectTime(t, follower, 11*second, timeEpoch, 0, true)
 }
 
 func TestOutageEndsByTheMajorityOfWallClocks(t *testing.T) {
 	k := newKeeper(time.Hour)
 	k.hear(0, heartbeat(t, newKeeper(0), 2, 0))
 	k.compareWalls(0, 1, []uint64{1, 2, 3})
-	expectTime(t, k, second, timeEpoch-3600*second, 0, 0, false)
+	expectTime(t, k, second, timeEpoch-3600*second, 0, false)
 	k.hear(0, heartbeat(t, newKeeper(-time.Hour), 3, 0))
 	k.compareWalls(0, 1, []uint64{1, 2, 3})
-	expectTime(t, k, second, timeEpoch-3600*second, 0, 0, false)
-}
-
-// During a rolling upgrade the leader sends no samples. Its time is 20 s behind, and must be continued.
-func TestTimeOfALeaderWithoutSamples(t *testing.T) {
-	const behind = 20 * time.Second
-	old := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), Term: new(uint64(2)), Commit: new(uint64(7))}
-
-	idle := newKeeper(0) // the last write was an hour before this node started
-	idle.hear(0, old)
-	written := timeEpoch - 3600*second
-	expectTime(t, idle, second, written-int64(behind), written, -behind, true)
-
-	busy := newKeeper(time.Hour)
-	old.Type, old.Entries = raftpb.MsgApp.Enum(), []*raftpb.Entry{{Index: new(uint64(8)), Term: old.Term, Data: make([]byte, entryHead)}}
-	busy.hear(5*second, old)
-	expectTime(t, busy, 6*second, timeEpoch+5*second-int64(behind), timeEpoch+5*second, -behind, true)
+	expectTime(t, k, second, timeEpoch-3600*second, 0, false)
 }
