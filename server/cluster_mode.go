@@ -142,7 +142,7 @@ func (m *member) dismissClients() {
 	m.hasLed = m.leads
 	for _, c := range m.clients.all {
 		mode, knowsRole := m.modeOf(c), !m.leads || c.last != nil
-		if c.socket != nil && c.kind != sentinelClient && c.peer.leaving == nil && knowsRole &&
+		if c.socket != nil && c.kind != sentinelClient && c.peer.resumes == nil && knowsRole &&
 			(mode == modeSentinel && (!m.leads || c.flags&metFollower != 0 && c.Subs.Count() == 0) ||
 				(mode == modeSentinel || mode == modeCluster) && m.leads && c.remembersRole()) {
 			c.dismiss()

@@ -22,10 +22,7 @@ import (
 )
 
 // origin says, at the leader, where a proxied client is connected.
-type origin struct {
-	node, id uint64
-	stamps   bool // its relay understands them
-}
+type origin struct{ node, id uint64 }
 
 // peers is this node's side of the connections between the servers of a cluster: proxied clients, commands that one node passes to
 // another, and links for messages.
@@ -92,7 +89,7 @@ func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
 
 // remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
 func (c *conn) remainingInput(args [][]byte) []byte {
-	input := respclient.AppendCommand(c.peer.leaving, c.Introduce()...)
+	input := respclient.AppendCommand(c.peer.resumes, c.Introduce()...)
 	if args != nil {
 		input = respclient.AppendCommand(input, args...)
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -25,19 +24,19 @@ import (
 //
 //	CLIENT user db proto name lib-name lib-ver address [TLS]    what follows comes from this client of the other node
 //	MESSAGES node                                               a link for messages: see package pubsub
+//	PROXIED node                                                asks for the clients that this node serves for that one
+//	REST token address local-address n                          the commands of an HTTP request follow (conn_rest.go)
 //
-// Servers since 0.5.0 also know these. The first two precede CLIENT.
+// One of these may precede CLIENT:
 //
 //	PROXY node id local-address created    the client has this ID at that node, and the connection is a proxy.Conn
 //	FOR id                                 one command of a client that this node proxies follows (cluster_local.go)
-//	PROXIED node                           asks for the clients that this node serves for that one
-//	REST token address local-address n     the commands of an HTTP request follow (conn_rest.go)
 //
-// Since 0.7.0, CLIENT and REST may also follow the RESUMES of a subscriber that moves (cluster_subscribers.go).
+// CLIENT and REST may also follow the RESUMES of a subscriber that moves (cluster_subscribers.go).
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
-// takesStamps precedes the node of PROXY since 0.7.0. An older leader reads the same number.
+// takesStamps precedes the node of PROXY, and leaves the number as it is. Without it, a leader of 0.7.0 sends the relay no stamps.
 const takesStamps = "0"
 
 // acceptNode serves a connection that the server of another node has dialled.
@@ -74,12 +73,12 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 	}
 	switch kind := string(args[0]); {
 	case c.stream().Relayed() && len(args) == 5 && kind == "PROXY":
-		c.peer.origin, c.laddr = origin{node: at(1), id: at(2), stamps: bytes.HasPrefix(args[1], []byte(takesStamps))}, string(args[3])
+		c.peer.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, p.clock.Millis-int64(at(4)))
 		p.clients.renumber(c, c.peer.origin.id)
 	case len(args) == 3 && kind == rest.Resumes && p.member.inCluster():
-		c.peer.arriving = parseTicket(args)
-	case c.peer.arriving.term != 0 && p.group.awaitsLeader(c, args):
+		c.peer.placeholder = parsePlaceholderID(args)
+	case c.peer.placeholder.term != 0 && p.group.awaitsLeader(c, args):
 	case len(args) == 5 && kind == rest.Handshake:
 		queued, _ := strconv.Atoi(string(args[4]))
 		c.kind = directClient
@@ -98,7 +97,7 @@ func (p *peers) fromNode(c *conn, args [][]byte) {
 	default:
 		p.clients.close(c)
 	}
-	if c.peer.arriving.term != 0 && c.kind != newPeer {
+	if c.peer.placeholder.term != 0 && c.kind != newPeer {
 		p.group.resume(c)
 	}
 }

@@ -24,8 +24,9 @@ type indexedStore interface {
 type groupStream struct {
 	pubsub.Stream
 	s *Server
-	arrivals
-	departures []departure
+
+	suspended []suspendedSubscriber // on a former leader
+	expected  expectedSubscribers   // on a new leader
 
 	indexed  indexedStore
 	items    *conn               // has the leader's items until the gate releases them; nil: none is needed yet
@@ -59,8 +60,8 @@ func (g *groupStream) step() {
 		g.Loaded()
 	}
 	g.s.router.releaseStamped()
-	if g.mayDepart() {
-		g.depart()
+	if g.mayMoveSuspended() {
+		g.moveSuspended()
 	}
 	if g.stale {
 		g.stale = false
@@ -70,7 +71,7 @@ func (g *groupStream) step() {
 }
 
 func (g *groupStream) phase() phase {
-	return phase{in: ordinary | nested, step: g.step, deadline: func() int64 { return dueIf(g.stale || g.mayDepart() || g.Due()) }}
+	return phase{in: ordinary | nested, step: g.step, deadline: func() int64 { return dueIf(g.stale || g.mayMoveSuspended() || g.Due()) }}
 }
 
 func (g *groupStream) View() *cluster.View  { return g.s.member.view }
@@ -103,17 +104,17 @@ func (g *groupStream) Deliver(m *pubsub.Message) {
 }
 
 func (g *groupStream) Publish(m *pubsub.Message) {
-	g.s.pushes.immediately(func() { g.s.hub.sequence(m, true) })
+	g.s.pushes.immediately(func() { g.s.hub.sequence(m) })
 }
 
-func (g *groupStream) Gap(why string, onlyEvents bool) {
+func (g *groupStream) Gap(why string) {
 	s := g.s
-	if s.hub.Empty() || onlyEvents && (s.ks.Events().Selected == 0 || s.member.oldNodesShareEvents()) {
+	if s.hub.Empty() {
 		return
 	}
 	var affected []*conn
 	for _, c := range s.clients.all {
-		if g.serves(c) && (!onlyEvents || c.Subs.HasEvents()) {
+		if g.serves(c) {
 			affected = append(affected, c)
 			c.dismiss()
 		}
@@ -206,8 +207,11 @@ func (g *groupStream) receive(c *conn, args [][]byte) {
 func (g *groupStream) accept(c *conn, greeting string) {
 	if c.kind, c.Name = peerLink, greeting; c.peer.forwarded {
 		g.s.clients.replaceLink(c)
-	} else {
-		c.peer.link, c.Name = g.Accepted((*groupConn)(c), greeting)
+		return
+	}
+	var current bool
+	if c.peer.link, c.Name, current = pubsub.Accepted((*groupConn)(c), greeting); !current {
+		g.s.opts.Log.Error("another node "+cluster.TooOld, "node", c.Name)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/logs"
 )
 
 // newStreamingCluster returns three nodes without timeouts, whose followers have the leader's stream.
@@ -24,8 +25,6 @@ func newStreamingCluster(t *testing.T, change func(o *Options)) *fakeCluster {
 		s.await(t, "the stream", func() bool { return len(s.group.Links()) == 2 && (s.member.leads || s.group.Accepts()) })
 	}
 	t.Cleanup(c.depose) // or each node would hand over to the next, and that would wait for the subscribers of the stopped one
-	leader := c.running(0)
-	leader.await(t, "the greetings", func() bool { return leader.group.Streams(2) && leader.group.Streams(3) })
 	return c
 }
 
@@ -58,23 +57,21 @@ func TestMessageWaitsForItsClientsWrite(t *testing.T) {
 	subscriber.reads(news("paid"))
 }
 
-// A node that has just started may proxy a subscriber before it opens its link. A relay of 0.6.0 would fail at a stamp.
-func TestRelayAsksForStampsItself(t *testing.T) {
-	const recordData, recordStamp = 1, 4
+// A node that has just started may proxy a subscriber before it opens its link.
+func TestRelayGetsStampsWithoutALink(t *testing.T) {
+	const recordStamp = 4
 	c := newFakeCluster(t, 2, nil)
 	c.dial(0).until("OK", "SET k v")
-	for node, want := range map[string]byte{takesStamps + "9": recordStamp, "2": recordData} {
-		nc, err := c.nodes[1].Dial(1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		relay := newWire(t, &proxy.Conn{Conn: nc})
-		relay.send("PROXY " + node + " 7" + node + " 127.0.0.1:1 0")
-		relay.send(`CLIENT default 0 2 name "" "" 127.0.0.1:2`)
-		relay.send("SUBSCRIBE news")
-		if got, err := newWire(t, nc).r.ReadByte(); got != want {
-			t.Errorf("the first record for node %s is of kind %d (%v), want %d", node, got, err, want)
-		}
+	nc, err := c.nodes[1].Dial(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	relay := newWire(t, &proxy.Conn{Conn: nc})
+	relay.send("PROXY " + takesStamps + "9 7 127.0.0.1:1 0")
+	relay.send(`CLIENT default 0 2 name "" "" 127.0.0.1:2`)
+	relay.send("SUBSCRIBE news")
+	if got, err := newWire(t, nc).r.ReadByte(); got != recordStamp {
+		t.Errorf("the first record is of kind %d (%v), want %d", got, err, recordStamp)
 	}
 }
 
@@ -286,4 +283,17 @@ func TestReadWaitsForTheWriteOfAProxiedMessage(t *testing.T) {
 	follower.await(t, "the read to wait", func() bool { return len(follower.router.behind) > 0 })
 	c.change(func() { c.nodes[1].behind = false })
 	reader.reads(`"v"`, `"v"`)
+}
+
+// The handshake between nodes does not tell 0.5.0 and 0.6.0 from 0.7.0, but the greeting of a link does.
+func TestLinkOfAnOldNodeIsReported(t *testing.T) {
+	var log syncBuffer
+	c := newFakeCluster(t, 2, func(o *Options) { o.Log = logs.New(&log) })
+	c.dial(0).until("OK", "SET k v")
+	nc, err := c.nodes[1].Dial(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	newWire(t, nc).send("MESSAGES old")
+	c.running(0).await(t, "the error in the log", func() bool { return strings.Contains(log.String(), "upgrade starts from 0.7.0") })
 }

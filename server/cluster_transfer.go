@@ -123,7 +123,7 @@ func (l *leadership) advance() {
 		l.end(errors.New("no other node became the leader in time, because commits have stalled: see evald cluster status"))
 	case l.clock.Uptime >= h.until:
 		l.end(errors.New("no other node became the leader in time"))
-	case !h.transferred && !l.ks.TurnTouched() && !l.peers.group.awaitsArrivals() && l.drain(h):
+	case !h.transferred && !l.ks.TurnTouched() && !l.peers.group.awaitsSubscribers() && l.drain(h):
 		h.transferred = true
 		l.member.store.Transfer(h.to, func(err error) {
 			if err != nil {

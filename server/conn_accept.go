@@ -103,7 +103,7 @@ func (s *Server) admit(c *conn) bool {
 
 // isFull applies maxclients. A proxied client counts at the node that it has dialled.
 func (s *Server) isFull() bool {
-	return len(s.clients.all)-s.clients.shared+s.member.relays.Sockets() >= s.config.MaxClients
+	return len(s.clients.all)-s.clients.shared+s.member.relays.Len() >= s.config.MaxClients
 }
 
 // isProtectedFrom reports whether protected mode refuses the client.

@@ -30,14 +30,14 @@ func (k clientKind) isListed() bool { return k < peerLink }
 // peerState is what another server has said about a connection that it has dialled.
 type peerState struct {
 	forwarded bool   // it belongs to another shard
-	origin    origin // zero: the client is not proxied by a follower, or by one of 0.4.0 or older
+	origin    origin // zero: the client is not proxied by a follower
 	actsFor   uint64 // the ID of the proxied client whose command runs here, or 0: see cluster_local.go
 	settings  uint64 // the turn in which the proxied client has changed a user or parameter, until that is durable
 	merging   merging
 
-	link     *pubsub.Link // nil: it is none within the group
-	leaving  []byte       // the RESUMES of a subscriber that moves to the next leader
-	arriving ticket       // the same at that leader, until the handshake is complete
+	link        *pubsub.Link  // nil: it is none within the group
+	resumes     []byte        // the RESUMES command of a subscriber that moves to the next leader
+	placeholder placeholderID // what that command has named, at that leader, until the handshake is complete
 }
 
 // runsCommands reports whether the client's input is for the command table.

@@ -16,7 +16,6 @@ import (
 	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/acl"
-	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"
 )
@@ -314,10 +313,6 @@ func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("dial shard %d: %w", shard, err)
-	}
-	if nc != nil && proxy.Released(nc) {
-		nc.Close()
-		return nil, rest.ErrOldNode
 	}
 	return nc, nil
 }

@@ -49,21 +49,16 @@ func (h *hub) publish(m *pubsub.Message) (receivers int) {
 		h.pushes.pass(h.otherShards(), "PUBLISH", m)
 	}
 	if h.member.leads || !h.member.inCluster() {
-		return h.sequence(m, true)
+		return h.sequence(m)
 	}
 	h.pushes.pass(h.pushes.running.client, m.Word(pubsub.Submit, pubsub.ShardSubmit), m)
 	return h.Count(m)
 }
 
-// sequence sends m from a leader, or a single server, to the subscribers of all nodes. Without toOld it leaves out those of 0.6.0 or older.
-func (h *hub) sequence(m *pubsub.Message, toOld bool) (receivers int) {
+// sequence sends m from a leader, or a single server, to the subscribers of all nodes.
+func (h *hub) sequence(m *pubsub.Message) (receivers int) {
 	if h.member.inCluster() {
 		h.pushes.pass(h.group.buffer(), m.Word(pubsub.Item, pubsub.ShardItem), m)
-		for _, l := range h.group.Direct() {
-			if toOld {
-				h.pushes.send(connOf(l), m.Word("PUBLISH", "SPUBLISH"), "", m)
-			}
-		}
 	}
 	return h.Deliver(m)
 }
@@ -72,17 +67,10 @@ func (h *hub) sequence(m *pubsub.Message, toOld bool) (receivers int) {
 func (h *hub) sendEvent(m *pubsub.Message) {
 	switch {
 	case h.member.leads:
-		h.sequence(m, h.member.oldNodesShareEvents())
-	case h.group.Unordered() && h.member.oldNodesShareEvents():
-	case h.group.Unordered(), !h.member.applying: // a read has missed a key
+		h.sequence(m)
+	case !h.member.applying: // a read has missed a key
 		h.Deliver(m)
 	}
-}
-
-// oldNodesShareEvents reports whether a leader of 0.6.0 sends its keyspace events to the followers. Otherwise each node publishes
-// those that it knows.
-func (m *member) oldNodesShareEvents() bool {
-	return m.config.ClusterClientMode == modeSentinel || m.config.ClusterClientMode == modeCluster
 }
 
 func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

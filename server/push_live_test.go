@@ -167,7 +167,7 @@ func TestLiveChannelsAndOrdinaryOnes(t *testing.T) {
 	w.replies(`PUBLISH '__live__:["get",["k"]]' forged`, "^-ERR only the server")
 	w.replies(`SPUBLISH '__live__:["get",["k"]]' forged`, "^-ERR only the server")
 	s.Do(func() {
-		s.group.Deliver(&pubsub.Message{Channel: []byte(`__live__:["get",["k"]]`), Payload: []byte("from an older node")})
+		s.group.Deliver(&pubsub.Message{Channel: []byte(`__live__:["get",["k"]]`), Payload: []byte("from another node")})
 	})
 	sub.silent(w)
 	all.silent(w)

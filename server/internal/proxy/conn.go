@@ -17,7 +17,7 @@ const (
 	recordData = 1 + iota
 	recordEnd
 	recordHandBack
-	recordStamp // since 0.7.0
+	recordStamp
 
 	headerSize = 3
 	maxRecord  = 32 << 10
@@ -125,7 +125,7 @@ func (c *Conn) Abort() { Abort(c.Conn) }
 func (c *Conn) CloseWrite() error { return c.mark(recordEnd) }
 
 // Barrier says that the relay's node must have applied all committed entries before the client gets what follows. It is an empty data
-// record, which a relay of 0.5.0 skips.
+// record.
 func (c *Conn) Barrier() error { return c.mark(recordData) }
 
 // Stamp says that the messages which follow depend on the Raft log up to index.

@@ -44,7 +44,6 @@ type Set[T any] struct {
 	// CatchUp calls done when this node has applied what the leader has committed, or has given that up.
 	CatchUp func(done func(ok bool))
 
-	sockets  atomic.Int64
 	draining atomic.Bool
 	stamp    atomic.Uint64
 
@@ -74,7 +73,7 @@ type Relay[T any] struct {
 type Handover struct {
 	Socket, Conn net.Conn // Conn is Socket, or TLS on it
 	Output       []byte   // replies that the client has not got yet
-	Greeting     []byte   // precedes Input at every leader that understands records
+	Greeting     []byte   // precedes Input at every leader
 	Input        []byte   // for the leader
 }
 
@@ -90,12 +89,11 @@ func (s *Set[T]) Start(client T, h Handover) *Relay[T] {
 		s.open = map[*Relay[T]]struct{}{}
 	}
 	s.open[r] = struct{}{}
-	s.sockets.Add(1)
 	go r.run(h)
 	return r
 }
 
-// Len returns the number of relays.
+// Len returns the number of relays. Each has one file descriptor.
 func (s *Set[T]) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,9 +108,6 @@ func (s *Set[T]) raiseStamp(index uint64) {
 		old = s.stamp.Load()
 	}
 }
-
-// Sockets returns how many file descriptors the relays have: one each, and a second one to a leader of 0.4.0 or older.
-func (s *Set[T]) Sockets() int { return int(s.sockets.Load()) }
 
 // All returns the relays in a new slice.
 func (s *Set[T]) All() []*Relay[T] {
@@ -207,10 +202,7 @@ func (r *Relay[T]) endIfSilent(upstream net.Conn, after time.Duration) {
 func (r *Relay[T]) End() {
 	s := r.set
 	s.mu.Lock()
-	if _, open := s.open[r]; open {
-		delete(s.open, r)
-		s.sockets.Add(-1)
-	}
+	delete(s.open, r)
 	r.cancel()
 	upstream := r.upstream
 	s.mu.Unlock()
@@ -231,13 +223,7 @@ func (r *Relay[T]) run(h Handover) {
 		if upstream == nil || left && time.Since(began) >= relayDelay {
 			return
 		}
-		if Released(upstream) {
-			r.set.sockets.Add(1)
-			input = r.copy(upstream, upstream, nil, all)
-			r.set.sockets.Add(-1)
-		} else {
-			input = r.copy(upstream, &Conn{Conn: upstream, onBarrier: r.catchUp, onStamp: r.set.raiseStamp}, greeting, all)
-		}
+		input = r.copy(upstream, greeting, all)
 		former = leader
 	}
 }
@@ -328,9 +314,10 @@ func (r *Relay[T]) readAhead(input []byte) (stop func() (all []byte, left bool))
 
 func (r *Relay[T]) interruptRead() { _ = r.client.SetReadDeadline(time.Unix(1, 0)) } // fails only if it is closed
 
-// copy copies bytes in both directions, beginning with greeting and input. leader is upstream, or records on it. If the leader hands the
-// client back, copy returns the input for the next one.
-func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next []byte) {
+// copy copies bytes in both directions, beginning with greeting and input. If the leader hands the client back, copy returns the
+// input for the next one.
+func (r *Relay[T]) copy(upstream net.Conn, greeting, input []byte) (next []byte) {
+	leader := &Conn{Conn: upstream, onBarrier: r.catchUp, onStamp: r.set.raiseStamp}
 	replies := make(chan struct{})
 	go r.out.pump(leader, func(err error) {
 		defer close(replies)
@@ -350,7 +337,7 @@ func (r *Relay[T]) copy(upstream, leader net.Conn, greeting, input []byte) (next
 	}
 	// Drain interrupts the read too.
 	handedBack := errors.Is(err, os.ErrDeadlineExceeded)
-	if c, ok := leader.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element
+	if leader.CloseWrite() == nil { // at once, or the leader might pop an element
 		var late <-chan time.Time
 		if !handedBack {
 			late = time.After(time.Until(toLeader.last.Add(relayDelay + roundTrip(upstream))))
@@ -406,12 +393,6 @@ func copyBytes(to io.Writer, from io.Reader) error {
 }
 
 // The connections of package peer have further methods.
-
-// Released reports whether a connection leads to a server of 0.4.0 or older, which knows no records.
-func Released(nc net.Conn) bool {
-	_, ok := nc.(interface{ Released() })
-	return ok
-}
 
 // Abort closes a connection, and discards what the other node has not read.
 func Abort(nc net.Conn) {

@@ -14,7 +14,7 @@
 // Every node dials a link to every other one. The leader writes its messages and events, the items, to one buffer behind the reply gate.
 // What the gate releases goes to all its links. A follower has no stream of its own: it submits its clients' messages to the leader.
 //
-//	MESSAGES name stream=1        begins a link. A node of 0.6.0 sends only its name, and takes the suffix for a part of it
+//	MESSAGES name stream=1        begins a link. A node without the suffix is too old for this one
 //
 //	STREAM term skipped           the items of that term follow. skipped is 1 if some were sent before
 //	AFTER index                   the next items wait until the node has applied this entry of the Raft log
@@ -25,7 +25,7 @@
 //
 //	SUBMIT term channel payload   SSUBMIT for a shard channel. The leader replies TAKEN, or REFUSED if its term is over
 //
-//	PUBLISH channel payload       or SPUBLISH: deliver at once. Other shards send these, and so do groups that have nodes of 0.6.0
+//	PUBLISH channel payload       or SPUBLISH: deliver at once. Other shards send these
 //
 // A link loses and reorders nothing, so the items need no numbers. The subscribers of a node have missed nothing if it has read a stream
 // from its start to END, and continues with the start of the next term. Everything else is a gap, which closes them.

@@ -113,11 +113,10 @@ func (s *Stream) begin(l *Link, term uint64, skipped bool) Result {
 		return Done
 	case term > s.term && (!skipped || s.state == leading) && s.waits(l, forPredecessor, term):
 		return Wait
-	case s.state == unordered:
 	case skipped:
-		s.Host.Gap("the link to the leader was interrupted", false)
+		s.Host.Gap("the link to the leader was interrupted")
 	case !s.continues(term):
-		s.Host.Gap(unplanned, false)
+		s.Host.Gap(unplanned)
 	}
 	s.term, s.moving, l.after = term, nil, 0
 	s.enter(following)
@@ -177,7 +176,7 @@ func (s *Stream) enter(state state) {
 
 func (s *Stream) detach(why string) {
 	s.enter(detached)
-	s.Host.Gap(why, false)
+	s.Host.Gap(why)
 }
 
 // Attaching reports whether a new subscriber should wait, because it would be closed when this node finds the stream.
@@ -195,11 +194,6 @@ func (s *Stream) Watch() {
 	if s.state == leading {
 		return
 	}
-	if s.old[v.Leader] && v.Term > s.term && (s.state == detached || s.state == ended) {
-		s.enter(unordered)
-		s.Host.Gap("the new leader is of an older release", true)
-		s.sendSubmissions()
-	}
 	lacksEntries := s.source != nil && s.source.waits == forLog
 	seen := s.read
 	if lacksEntries {
@@ -213,15 +207,15 @@ func (s *Stream) Watch() {
 	s.watchPredecessor(now, timeout)
 	s.watchSubmissions(now, timeout)
 	switch {
-	case s.state == unordered, s.state == following && v.Leader == s.source.node && v.Term == s.term && !lacksEntries:
+	case s.state == following && v.Leader == s.source.node && v.Term == s.term && !lacksEntries:
 		s.healthy, s.overdue = now, false
 	case now-max(s.healthy, s.progressed) < patience*timeout:
 	case lacksEntries:
 		s.healthy = now
-		s.Host.Gap("this node does not apply the Raft log", false)
+		s.Host.Gap("this node does not apply the Raft log")
 	default:
 		s.healthy, s.overdue = now, true
-		s.Host.Gap("this node has no stream from a leader", false)
+		s.Host.Gap("this node has no stream from a leader")
 		s.Host.Unblocked()
 	}
 }

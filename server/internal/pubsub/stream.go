@@ -49,8 +49,8 @@ type Host interface {
 	// Deliver sends m to this node's subscribers, and Publish to those of all nodes. m is valid only during the call.
 	Deliver(m *Message)
 	Publish(m *Message)
-	// Gap closes this node's subscribers. With onlyEvents, it closes those of keyspace events.
-	Gap(why string, onlyEvents bool)
+	// Gap closes this node's subscribers.
+	Gap(why string)
 	// Unblocked says that the commands which wait for the stream should try again.
 	Unblocked()
 }
@@ -72,9 +72,7 @@ type Link struct {
 type Stream struct {
 	Host Host
 
-	links   []*Link         // that this node has dialled
-	old     map[uint64]bool // for the nodes that have greeted this one: is it of 0.6.0 or older?
-	direct  []*Link         // the links to such nodes
+	links   []*Link // that this node has dialled
 	waiting []*Link
 
 	term    uint64 // of the stream that this node writes or has read last
@@ -96,14 +94,10 @@ const (
 	following              // it reads the stream
 	ended                  // it has read all of it
 	leading                // it writes the stream
-	unordered              // the leader is of 0.6.0 or older. Each node sends its messages to all others, and nothing is promised
 )
 
 // Start begins with a node that has no stream.
-func (s *Stream) Start() {
-	s.old = map[uint64]bool{}
-	s.enter(detached)
-}
+func (s *Stream) Start() { s.enter(detached) }
 
 // Loaded restarts the wait for a stream, because a node opens no links while it loads its data.
 func (s *Stream) Loaded() {
@@ -120,22 +114,19 @@ func (s *Stream) Dialled(l *Link, node uint64, name string) {
 	s.linksChanged()
 }
 
-// Accepted adds a link that another node has begun with Greeting and that argument. It also returns the node's name.
-func (s *Stream) Accepted(c Conn, greeting string) (l *Link, name string) {
-	name, streams := strings.CutSuffix(greeting, streamSuffix)
+// Accepted returns the link that another node has begun with Greeting and that argument, and the node's name. current is false if
+// its release has no stream.
+func Accepted(c Conn, greeting string) (l *Link, name string, current bool) {
+	name, current = strings.CutSuffix(greeting, streamSuffix)
 	l = &Link{Conn: c}
 	l.node, _ = strconv.ParseUint(name[:min(len(name), 16)], 16, 64) // see cluster.Node.Name
-	s.old[l.node] = !streams
-	s.linksChanged()
-	s.Watch()
-	return l, name
+	return l, name, current
 }
 
 // Closed forgets a link.
 func (s *Stream) Closed(l *Link) {
 	isLink := func(other *Link) bool { return other == l }
-	// New slices, because a write may close a link while the old ones are in use.
-	s.links, s.direct = slices.DeleteFunc(slices.Clone(s.links), isLink), slices.DeleteFunc(slices.Clone(s.direct), isLink)
+	s.links = slices.DeleteFunc(slices.Clone(s.links), isLink) // a write may close a link while the old slice is in use
 	s.waiting = slices.DeleteFunc(s.waiting, isLink)
 	if l == s.source {
 		s.detach("the link to the leader has closed")
@@ -147,23 +138,6 @@ func (s *Stream) Closed(l *Link) {
 
 // Links returns those that this node has dialled.
 func (s *Stream) Links() []*Link { return s.links }
-
-// Direct returns the links to nodes of 0.6.0 or older. They get PUBLISH and SPUBLISH instead of the stream.
-func (s *Stream) Direct() []*Link { return s.direct }
-
-// Mixed reports whether a member is of 0.6.0 or older.
-func (s *Stream) Mixed() bool {
-	return slices.ContainsFunc(s.Host.View().Nodes, func(n cluster.Node) bool { return s.old[n.ID] })
-}
-
-// Unordered reports whether the leader is of 0.6.0 or older.
-func (s *Stream) Unordered() bool { return s.state == unordered }
-
-// Streams reports whether a node is known to be newer than 0.6.0.
-func (s *Stream) Streams(node uint64) bool {
-	old, known := s.old[node]
-	return known && !old
-}
 
 // Reaches reports whether this node has dialled a link to that one.
 func (s *Stream) Reaches(node uint64) bool { return s.linkTo(node) != nil }
@@ -177,11 +151,10 @@ func (s *Stream) linkTo(node uint64) *Link {
 	return nil
 }
 
-// linksChanged begins the leader's stream on each link that can carry it.
+// linksChanged begins the leader's stream on each link that lacks it.
 func (s *Stream) linksChanged() {
-	s.direct = slices.DeleteFunc(slices.Clone(s.links), func(l *Link) bool { return !s.old[l.node] })
 	for _, l := range s.links {
-		if s.state == leading && s.Streams(l.node) && l.term != s.term {
+		if s.state == leading && l.term != s.term {
 			l.term, l.after = s.term, 0
 			skipped := uint64(0)
 			if s.started {
@@ -206,8 +179,8 @@ func (s *Stream) Lead(term uint64, expect func(Move)) {
 		for _, m := range s.moving {
 			expect(m)
 		}
-	} else if s.state != unordered {
-		s.Host.Gap(unplanned, false)
+	} else {
+		s.Host.Gap(unplanned)
 	}
 	s.term, s.started, s.moving = term, false, nil
 	s.enter(leading)

@@ -1,11 +1,10 @@
 package pubsub
 
-// One node's stream, with scripted peers. server/internal/simulation runs whole groups, but has no node of an older release.
+// One node's stream, with scripted peers. server/internal/simulation runs whole groups.
 
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,18 +37,15 @@ type peer struct {
 	received uint64
 }
 
-func newNode(t testing.TB, old ...uint64) *node {
+func newNode(t testing.TB) *node {
 	n := &node{t: t, now: 1, to: map[uint64]*peer{}, from: map[uint64]*peer{}}
 	n.Host, n.view = (*host)(n), cluster.View{Self: 1, Nodes: []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}}}
 	n.Start()
 	for _, other := range n.view.Nodes[1:] {
-		to, from, greeting := &peer{node: n}, &peer{node: n}, other.Name()
-		if !slices.Contains(old, other.ID) {
-			greeting += streamSuffix
-		}
+		to, from := &peer{node: n}, &peer{node: n}
 		to.link = &Link{Conn: to}
 		n.Dialled(to.link, other.ID, "self")
-		from.link, _ = n.Accepted(from, greeting)
+		from.link, _, _ = Accepted(from, other.Name()+streamSuffix)
 		n.to[other.ID], n.from[other.ID] = to, from
 		to.got("MESSAGES self stream=1")
 	}
@@ -68,10 +64,7 @@ func (h *host) HasSubscribers() bool { return true }
 func (h *host) Unblocked()           {}
 func (h *host) Deliver(m *Message)   { h.told = append(h.told, string(m.Payload)) }
 func (h *host) Publish(m *Message)   { h.Deliver(m) }
-
-func (h *host) Gap(_ string, onlyEvents bool) {
-	h.told = append(h.told, map[bool]string{false: "gap", true: "event-gap"}[onlyEvents])
-}
+func (h *host) Gap(string)           { h.told = append(h.told, "gap") }
 
 func (p *peer) Output() *output.Buffer { return &p.out }
 func (p *peer) Wrote()                 {}
@@ -148,8 +141,8 @@ func (n *node) idles(ms int64) {
 }
 
 // follower returns a node that has the stream of node 2 in term 5.
-func follower(t testing.TB, old ...uint64) *node {
-	n := newNode(t, old...)
+func follower(t testing.TB) *node {
+	n := newNode(t)
 	n.sees(2, 5)
 	n.from[2].sends("STREAM 5 0")
 	n.told = nil
@@ -242,32 +235,15 @@ func TestPendingSubmissionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestLeaderSendsNoStreamToAnOldNode(t *testing.T) {
-	n := newNode(t, 3)
+func TestLeaderSendsItsStreamToEveryNode(t *testing.T) {
+	n := newNode(t)
 	n.sees(1, 5)
 	n.Lead(5, nil)
 	n.applied = 9
 	n.Broadcast(appendWords(nil, Item, "c", "a"))
 	n.Resign(true, nil)
 	n.to[2].got("STREAM 5 0; AFTER 9; ITEM c a; END")
-	n.to[3].got("")
-	if !n.Mixed() || !slices.Equal(n.Direct(), []*Link{n.to[3].link}) {
-		t.Errorf("Mixed = %v, with %d direct links", n.Mixed(), len(n.Direct()))
-	}
-}
-
-func TestUnderAnOldLeaderEachNodeSendsItsOwnMessages(t *testing.T) {
-	n := follower(t, 3)
-	n.sees(3, 6)
-	n.from[2].sends("ITEM c a; END")
-	n.idles(100 * electionTimeout)
-	n.submit("b").got("b")
-	n.to[2].got("PUBLISH c b")
-	n.to[3].got("PUBLISH c b")
-	n.from[2].sends("STREAM 7 0; ITEM c c")
-	n.Watch() // its view is late
-	n.from[2].sends("ITEM c d")
-	n.has("a event-gap b c d")
+	n.to[3].got("STREAM 5 0; AFTER 9; ITEM c a; END")
 }
 
 func TestOnlyTheDirectSuccessorExpectsSubscribers(t *testing.T) {

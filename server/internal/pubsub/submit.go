@@ -78,7 +78,7 @@ func (s *Stream) Submitting() bool { return s.submissions.len() > 0 }
 
 // Accepts reports whether a follower can pass a message on now.
 func (s *Stream) Accepts() bool {
-	return s.state == unordered || s.target() != nil && s.Host.View().Leader != 0 && s.submissions.bytes() < crowdedBytes
+	return s.target() != nil && s.Host.View().Leader != 0 && s.submissions.bytes() < crowdedBytes
 }
 
 // Submit queues a message of a follower's client. It returns a ticket for output.Buffer.Delay, or 0 if the reply need not wait.
@@ -111,12 +111,8 @@ func (s *Stream) target() *Link {
 // sendSubmissions passes on what it can. All answers of one leader must be in before the next one gets anything, to keep the order.
 func (s *Stream) sendSubmissions() {
 	q := &s.submissions
-	for q.sent == 0 && q.len() > 0 && (s.state == leading || s.state == unordered) {
-		if s.state == leading {
-			s.pass(s.Host.Publish, q.at(0, 0))
-		} else {
-			s.pass(s.publishDirectly, q.at(0, 0))
-		}
+	for q.sent == 0 && q.len() > 0 && s.state == leading {
+		s.pass(s.Host.Publish, q.at(0, 0))
 		s.release()
 	}
 	l := s.target()
@@ -131,16 +127,6 @@ func (s *Stream) sendSubmissions() {
 		q.sentBytes += len(m.Channel) + len(m.Payload)
 	}
 	l.write(nil)
-}
-
-// publishDirectly sends a message to every node, as 0.6.0 does.
-func (s *Stream) publishDirectly(m *Message) {
-	for _, l := range s.links {
-		w := l.Conn.Output().Writer()
-		w.Buf = appendBulk(appendBulk(appendBulk(appendCount(w.Buf, '*', 3), m.Word("PUBLISH", "SPUBLISH")), m.Channel), m.Payload)
-		l.write(nil)
-	}
-	s.Host.Deliver(m)
 }
 
 // release lets the publisher of the first entry have its reply.

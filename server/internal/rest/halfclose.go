@@ -1,7 +1,7 @@
 package rest
 
 // A client that half-closes its connection looks like one that has given up. Its request still runs, but no command of it may block. The
-// loop applies that rule, as for RESP. Another node learns of the half close from a second End, which nodes before 0.7.0 ignore.
+// loop applies that rule, as for RESP. Another node learns of the half close from a second End.
 
 import (
 	"bytes"

@@ -9,7 +9,6 @@ package rest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -55,11 +54,8 @@ type Client struct {
 const (
 	Plain     = -1
 	Subscribe = -2
-	Single    = -3 // like Plain, for the only command of a request. A node that does not know it treats it as Plain
+	Single    = -3 // like Plain, for the only command of a request
 )
-
-// ErrOldNode is an error of Node.Dial.
-var ErrOldNode = errors.New("CLUSTERDOWN the command was not run: the leader runs evald 0.4.0 or older, so upgrade every node first")
 
 // Node is the server. Any goroutine may call it.
 type Node interface {
@@ -161,9 +157,7 @@ func (x *exchange) run(list *commands) error {
 	for done < total {
 		from, end := len(out.Bytes), min(total, done+window)
 		n, rest, sent := 0, []byte{Redirect}, time.Now()
-		if err := x.send(shard, list.batch(done, end)); errors.Is(err, ErrOldNode) {
-			return x.fill(total-done, 1, err.Error())
-		} else if err == nil {
+		if err := x.send(shard, list.batch(done, end)); err == nil {
 			if time.Since(sent) > blockedTime {
 				retry, stuck = 0, time.Time{}
 			}

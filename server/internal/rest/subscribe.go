@@ -7,7 +7,6 @@ package rest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -80,9 +79,7 @@ func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []
 		dialing, cancel := context.WithTimeout(ctx, searchTime)
 		defer cancel()
 		var err error
-		if nc, err = s.g.Node.Dial(dialing, shard); errors.Is(err, ErrOldNode) {
-			return []byte("-" + err.Error() + "\r\n"), false
-		} else if err != nil {
+		if nc, err = s.g.Node.Dial(dialing, shard); err != nil {
 			return nil, false
 		}
 	}

@@ -2,8 +2,6 @@ package session
 
 // What a client has asked to be told: Pub/Sub messages and invalidations of its cache.
 
-import "strings"
-
 // Subscriptions are the channels, patterns and shard channels of one client. A nil pointer has none.
 type Subscriptions struct {
 	Channels, Patterns, Shards map[string]struct{}
@@ -20,27 +18,6 @@ func (u *Subscriptions) Count() int {
 		return 0
 	}
 	return len(u.Channels) + len(u.Patterns) + len(u.Shards)
-}
-
-// HasEvents reports whether there is a channel of keyspace events, or a pattern that may match one.
-func (u *Subscriptions) HasEvents() bool {
-	if u == nil {
-		return false
-	}
-	for _, prefix := range [...]string{"__keyspace@", "__keyevent@", "__subkey"} {
-		for name := range u.Channels {
-			if strings.HasPrefix(name, prefix) {
-				return true
-			}
-		}
-		for pattern := range u.Patterns {
-			wildcard := strings.IndexAny(pattern, `*?[\`)
-			if strings.HasPrefix(pattern, prefix) || wildcard >= 0 && strings.HasPrefix(prefix, pattern[:wildcard]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // Tracking has the options of CLIENT TRACKING ON.

@@ -1,11 +1,10 @@
 package session
 
-// How a session travels to another node. Nodes of earlier releases read this format too:
+// How a session travels to another node. Nodes of the previous release read this format too:
 //
 //	CLIENT user db protocol name lib-name lib-ver address [TLS]
 //
-// The modes that are not at their default follow lib-ver, which has no spaces, as " name=value". A server before 0.6.0 would refuse
-// another argument, but keeps these as a part of lib-ver, which ends its lines of CLIENT LIST.
+// The modes that are not at their default follow lib-ver, which has no spaces, as " name=value".
 
 import (
 	"strconv"
