@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/evald/evald/internal/base/redial"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/topo"
 )
@@ -158,9 +157,6 @@ func (m *Mesh) listen(h header, c net.Conn) {
 		var u topo.Update
 		if receive(c, &u) != nil {
 			return
-		}
-		if h.Cluster == "" && len(u.Records) == 1 { // only its header tells a leader of 0.2.0 from one of 0.3.0
-			u.Records[0].Format = storeformat.V6
 		}
 		m.Merge(u)
 	}

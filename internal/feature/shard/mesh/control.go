@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/topo"
 )
 
@@ -153,10 +151,6 @@ func (m *Mesh) askSeed(ctx context.Context, seed topo.Peer) (answer, error) {
 	if isLoopback(leader.Host) != isLoopback(o.Node.Host) {
 		return answer{Refusal: fmt.Sprintf("shard 0 is at %s and this shard at %s, so one cannot reach the other: "+
 			"use --addr or cluster-announce-ip to replace the loopback address", leader.Host, o.Node.Host)}, nil
-	}
-	older := func(s shard.Shard) bool { return s.Term > 0 && s.Format < storeformat.V8 }
-	if o.Node.PeerPort != 0 && slices.ContainsFunc(t.Topology().Shards, older) {
-		return a, errors.New("releases up to 0.3.0 reach only the default peer port: upgrade every shard")
 	}
 	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset, Format: storeformat.Current}
 	if o.Admission != nil {

@@ -167,7 +167,7 @@ func (m *Member) Lead(view *cluster.View) error {
 		}
 		m.beginRun()
 	}
-	now := stored{m.KS.Ownership(), m.row, m.format(view)}
+	now := stored{m.KS.Ownership(), m.row, m.format()}
 	if m.pending.own == nil || m.pending == m.durable && now != m.pending {
 		m.pending, m.turn = now, m.Turn()
 	}
@@ -189,18 +189,12 @@ func (m *Member) Lead(view *cluster.View) error {
 	return nil
 }
 
-// format returns the value for shard.Shard.Format. It is the format of the store, which keeps older releases out of the group. But
-// 0.3.0 leaves a store at format 6 until a write needs more, so that format is announced only if a member has reported it.
-func (m *Member) format(view *cluster.View) byte {
-	switch {
-	case !m.Mesh.opts.Replicated:
-		return storeformat.Current
-	case m.KS.Format() > storeformat.V6:
+// format returns the value for shard.Shard.Format. In a Raft group it is the format of the store, which keeps older releases out.
+func (m *Member) format() byte {
+	if m.Mesh.opts.Replicated {
 		return m.KS.Format()
-	case view.Format == storeformat.V6:
-		return storeformat.V6
 	}
-	return 0
+	return storeformat.Current
 }
 
 // beginRun records that this process continues the store, so that a recovery can tell it from another copy that did.

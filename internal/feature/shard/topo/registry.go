@@ -107,8 +107,7 @@ type Enrollment struct {
 	Node  cluster.Node
 	Claim *Claim // nil: the store is empty
 	Reset int    // the shard whose loss the operator accepts, or 0
-	// Format is the newest store format that the node reads, and so the format of the group that it has bootstrapped. Releases up to
-	// 0.3.0 send 0.
+	// Format is the newest store format that the node reads, and so the format of the group that it has bootstrapped.
 	Format byte `json:",omitempty"`
 
 	References []string `json:",omitempty"` // see mesh.Admission

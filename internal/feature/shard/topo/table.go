@@ -12,7 +12,6 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/feature/shard"
 )
 
@@ -26,10 +25,8 @@ type Record struct {
 	Seq        uint64 // orders the records of one term
 }
 
-// newer also prefers a record to its copy without Format, which an older release has stored or passed on.
 func (r *Record) newer(old *Record) bool {
-	return old == nil || cmp.Or(cmp.Compare(r.Generation, old.Generation), cmp.Compare(r.Term, old.Term), cmp.Compare(r.Seq, old.Seq),
-		cmp.Compare(r.Format, old.Format)) > 0
+	return old == nil || cmp.Or(cmp.Compare(r.Generation, old.Generation), cmp.Compare(r.Term, old.Term), cmp.Compare(r.Seq, old.Seq)) > 0
 }
 
 // An Update is the message between processes, and the stored form of a Table.
@@ -171,9 +168,6 @@ func (t *Table) Lead(s shard.Shard, generation uint64) bool {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		n.Match, n.Lag, n.Behind, n.Unproven = 0, 0, 0, false
-	}
-	if last := t.Record(s.Number); s.Format == 0 && last != nil && last.Format == storeformat.V6 {
-		s.Format = last.Format // the member that is down may be the one that runs 0.2.0
 	}
 	if t.own != nil && t.own.Generation == generation && reflect.DeepEqual(t.own.Shard, s) {
 		return false

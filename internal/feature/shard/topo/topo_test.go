@@ -111,12 +111,7 @@ func TestFormatOfAllShards(t *testing.T) {
 	}{
 		{"shard 1 is unknown", lead(8), 7},
 		{"it has enrolled", func() { enroll(1, 8) }, 8},
-		{"an older node passes its record on", announce(1, 0), 7},
-		{"the same record arrives whole", announce(1, 8), 8},
-		{"the older node's copy arrives again", announce(1, 0), 8},
-		{"a member of shard 0 runs 0.2.0", lead(6), 6},
-		{"that member is down", lead(0), 6},
-		{"it is upgraded", lead(8), 8},
+		{"it has announced itself", announce(1, 8), 8},
 	} {
 		step.do()
 		if got := shard.CommonFormat(table.Topology().Shards, -1); got != step.want {
