@@ -105,9 +105,6 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 	}
 	changed, err := a.changes(c, p, primaries, scripts)
 	if err == nil {
-		err = a.refuseOldNodes(c.Context, e, primaries[0], changed)
-	}
-	if err == nil {
 		err = a.refuseBreaking(c, a.breakingChanges(primaries, changed))
 	}
 	if err != nil {
@@ -240,7 +237,7 @@ func (a *App) rehearse(dir string, primaries []*deployTarget, libs, scripts []pr
 	defer server.Close()
 	trial := &deployTarget{conn: respclient.New(server.Dial())}
 	defer trial.conn.Close()
-	if _, err := trial.loadScripts(dir, scripts); err != nil {
+	if err := trial.loadScripts(dir, scripts); err != nil {
 		return fmt.Errorf("the server would refuse %w", err)
 	}
 	return nil

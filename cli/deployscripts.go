@@ -86,26 +86,22 @@ func showScripts(w io.Writer, scripts []project.File) {
 	}
 }
 
-// loadScripts loads scripts atomically and names them. A server that cannot store names gets them one by one, and unnamed says why.
-func (s *deployTarget) loadScripts(dir string, scripts []project.File) (unnamed string, err error) {
-	if unnamed = "Redis stores no names, and forgets scripts at a restart"; !s.redis {
+// loadScripts loads scripts atomically and names them. Redis gets them one by one, without names.
+func (s *deployTarget) loadScripts(dir string, scripts []project.File) error {
+	if !s.redis {
 		command := []string{"SCRIPT", "DEPLOY"}
 		for _, f := range scripts {
 			command = append(command, f.ScriptName(), f.Source)
 		}
 		_, err := s.do(command...)
-		text := fmt.Sprint(err)
-		if !remote.Refused(err) || !strings.Contains(text, "unknown subcommand") && !strings.Contains(text, "needs store format") {
-			return "", explainScript(dir, scripts, err)
-		}
-		unnamed = "names need evald 0.5.0 on every node: deploy again after the upgrade"
+		return explainScript(dir, scripts, err)
 	}
 	for _, f := range scripts {
 		if _, err := s.do("SCRIPT", "LOAD", f.Source); err != nil {
-			return "", explainScript(dir, []project.File{f}, err)
+			return explainScript(dir, []project.File{f}, err)
 		}
 	}
-	return unnamed, nil
+	return nil
 }
 
 // explainScript names the file and line of a script that does not compile.
@@ -124,23 +120,21 @@ func explainScript(dir string, scripts []project.File, err error) error {
 // deployScripts loads scripts into every primary, and reports it. withLibraries says whether the project has libraries too. Such a
 // deployment needs no permission for scripts, because applications send theirs with EVAL anyway.
 func (a *App) deployScripts(dir string, scripts []project.File, primaries []*deployTarget, withLibraries bool) error {
-	unnamed := ""
 	for _, s := range primaries {
-		var err error
-		unnamed, err = s.loadScripts(dir, scripts)
+		err := s.loadScripts(dir, scripts)
 		if remote.Refused(err) && strings.HasPrefix(err.Error(), "NOPERM") && withLibraries {
 			fmt.Fprintf(a.Out, "warning: %s not deployed: %s\n", number(len(scripts), "script"), reply.OneLine(err))
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("the scripts are not deployed: %w", s.named(err))
 		}
-		if unnamed == "" { // evald's shards share them
+		if !s.redis { // evald's shards share them
 			break
 		}
 	}
 	fmt.Fprintf(a.Out, "deployed to %s: %s\n", primaries[0].where(len(primaries)), number(len(scripts), "script"))
-	if unnamed != "" {
-		fmt.Fprintln(a.Out, "note: "+unnamed)
+	if primaries[0].redis {
+		fmt.Fprintln(a.Out, "note: Redis stores no names, and forgets scripts at a restart")
 	}
 	return nil
 }

@@ -319,7 +319,7 @@ func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []pr
 		if f.Source == "" || !slices.Contains(changed, f) {
 			continue
 		}
-		if _, err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
+		if err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
 			loaded++
 			d.ownScripts[f.Source] = true
 		} else if remote.Refused(err) {

@@ -112,7 +112,7 @@ func (p *profiled) start(ctx context.Context, servers []endpoint) (source string
 	return source, started, err
 }
 
-// switchOn starts the profile on a server, by statement for a one-line script. Servers up to 0.5.0 can count only lines.
+// switchOn starts the profile on a server, by statement for a one-line script. A user who may not see its source gets lines.
 func (p *profiled) switchOn(conn *respclient.Client, source string) error {
 	p.rows = ""
 	if statements.Split(source) != source {

@@ -19,7 +19,6 @@ type profiledLoop struct {
 }
 
 // profiledLoops returns the loops in the printed part of the source. A loop appears twice if shards disagree about it.
-// Servers before 0.4.0 report none.
 func profiledLoops(lines map[int]profiledLine, reports []resp.Value) (loops []profiledLoop) {
 	for _, report := range reports {
 		p := respclient.Fields(report)

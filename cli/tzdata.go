@@ -47,7 +47,7 @@ func (a *App) loadTZData(c *cli.Context) error {
 	}
 	_, err = server.do(c.Context, "TZDATA", "LOAD", string(db.Packed()))
 	if err != nil && strings.Contains(err.Error(), "unknown command") { // that reply quotes the binary data
-		return fmt.Errorf("%s: the server or its leader is older than 0.4.0: upgrade all nodes first", server.addr)
+		return fmt.Errorf("%s: the server has no command TZDATA: it is not evald, or the command is renamed", server.addr)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", server.addr, err)
 	}

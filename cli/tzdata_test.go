@@ -11,7 +11,7 @@ import (
 	"github.com/evald/evald/internal/testutil/zonetest"
 )
 
-func TestTZDataLoadOnAnOldServer(t *testing.T) {
+func TestTZDataLoadOnRedis(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, zonetest.Dir("2031c", nil)); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestTZDataLoadOnAnOldServer(t *testing.T) {
 	var out strings.Builder
 	app := App{Out: &out, Err: &out}
 	status := app.Run(t.Context(), []string{"evald", "tzdata", "load", "--addr", ln.Addr().String(), dir})
-	if got := out.String(); status == 0 || !strings.Contains(got, "older than 0.4.0") || strings.Contains(got, "LOAD") {
-		t.Errorf("status %d, output %q; want a failure that names the version and not the data", status, got)
+	if got := out.String(); status == 0 || !strings.Contains(got, "no command TZDATA") || strings.Contains(got, "LOAD") {
+		t.Errorf("status %d, output %q; want a failure that names the cause and not the data", status, got)
 	}
 }

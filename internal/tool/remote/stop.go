@@ -1,6 +1,6 @@
 package remote
 
-// Whether a node can stop without loss of service. Each node is asked about itself, so this also works with older releases.
+// Whether a node can stop without loss of service. Each node is asked about itself.
 
 import (
 	"context"
@@ -140,12 +140,8 @@ func isReady(conn *respclient.Client, n *cluster.Node) error {
 		return errors.New(info["unready_because"])
 	case Stall(info) != nil:
 		return Stall(info)
-	case info["loading"] == "1": // releases up to 0.4.0 have only these fields
-		return errors.New("loading the data")
 	case info["store_refusing_writes"] == "1":
 		return errors.New("its disk is full")
-	case info["leader"] == "nobody" || info["master_link_status"] == "down" && info["role"] != "master":
-		return errors.New("it has no leader")
 	case info.Int("replica_stale_ms") > 1000:
 		return errors.New("it is still catching up")
 	}
