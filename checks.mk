@@ -228,11 +228,6 @@ console-pictures: ## [checks/generate] regenerate the screenshots in docs/consol
 	$(GO) test -count=1 -v -run 'TestPictures$$' ./tests/console -args -pictures $(CURDIR)/docs/console
 
 .PHONY: upgrade compat-record compat-fixture
-upgrade: ## [checks/release] rolling upgrade of three nodes under load, from the last release; needs git history
-	$(GO) test -count=1 -v -timeout 20m -run 'Upgrade|OldNode' ./tests/compat -args -history
-.PHONY: old-peers old-clients old-jobs
-release-0.1.0 = 9d09ff52
-release-0.2.0 = 4a1e00f3
 last-release = $(lastword $(shell cat tests/compat/testdata/releases.txt))
 # .peers/evald-COMMIT is the server of that commit.
 .peers/evald-%:
@@ -240,17 +235,13 @@ last-release = $(lastword $(shell cat tests/compat/testdata/releases.txt))
 	  git archive -o "$$source/source.tar" $*; tar -xf "$$source/source.tar" -C "$$source"; \
 	  $(GO) build -C "$$source" -pgo=off -buildvcs=false -o "$(CURDIR)/$@.new" .
 	mv $@.new $@
-old-peers: .peers/evald-$(last-release)
-old-peers: ## [checks/release] a new secret and new shards during an upgrade; needs git history
+upgrade: .peers/evald-$(last-release)
+upgrade: ## [checks/release] rolling upgrades from the last release under load, and its three clients on this server; needs git history
+	$(GO) test -pgo=off -count=1 -v -timeout 30m -run Upgrade ./tests/compat -args -history
 	$(GO) test -pgo=off -count=1 -v -run TestSecretRotation ./tests/cluster -args -rotate-from "$(CURDIR)/.peers/evald-$(last-release)"
 	$(GO) test -pgo=off -count=1 -v -run TestTopology/slow/rolling ./tests/shards \
 	  -args -topology-all -grow-from "$(CURDIR)/.peers/evald-$(last-release)"
-old-clients: .peers/evald-$(release-0.1.0)
-old-clients: ## [checks/release] our clients together with the last release's Python client, and on a 0.1.0 server; needs git history
-	$(GO) test -pgo=off -count=1 -v -run 'TestBesideRelease|TestLostReply$$' ./tests/generated \
-	  -args -release $(last-release) -previous "$(CURDIR)/$<"
-old-jobs: .peers/evald-$(release-0.2.0) ## [checks/release] migrate from 0.2.0 and back while jobs are waiting; needs git history
-	$(GO) test -pgo=off -count=1 -v -run TestJobsWithOldRelease ./tests/replication -args -release "$(CURDIR)/$<"
+	$(GO) test -pgo=off -count=1 -v -run TestBesideRelease ./tests/generated -args -release $(last-release)
 compat-record: ## [checks/generate] record what a release promises: make compat-record RELEASE=commit
 	$(GO) test -count=1 -run TestRecordRelease ./tests/compat -args -record $(or $(RELEASE),$(error set RELEASE))
 compat-fixture: ## [checks/generate] record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD

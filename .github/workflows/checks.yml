@@ -58,9 +58,6 @@ jobs:
           - { check: monkey, minutes: 75 }
           - { check: monkey-race, minutes: 75 }
           - { check: mutations, minutes: 135 }
-          - { check: old-clients, minutes: 30 }
-          - { check: old-jobs, minutes: 30 }
-          - { check: old-peers, minutes: 30 }
           - { check: partitions, minutes: 90 }
           - { check: patterns, minutes: 90 }
           - { check: patterns-models, minutes: 75 }
@@ -80,7 +77,7 @@ jobs:
           - { check: soak, minutes: 135 }
           - { check: topology-traffic, minutes: 30 }
           - { check: triggers, minutes: 75 }
-          - { check: upgrade, minutes: 35 }
+          - { check: upgrade, minutes: 60 }
     steps:
       - uses: actions/checkout@v6
         with:

@@ -1,6 +1,6 @@
 package compat
 
-// A rolling upgrade of three nodes from the last release, under load.
+// Rolling upgrades from the last release under load, and that release's clients on this server.
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -19,12 +20,34 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
+func lastRelease(t *testing.T) string {
+	all := releases(t)
+	return all[len(all)-1]
+}
+
+// The last release's own scenarios drive its clients for Go, TypeScript and Python.
+func TestUpgradeKeepsClients(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	dir := checkout(t, lastRelease(t))
+	venv, err := filepath.Abs(root + "/clients/python/.venv")
+	check(t, err)
+	check(t, os.Symlink(venv, dir+"/clients/python/.venv"))
+	out := run(t, dir, "go", "test", "-pgo=off", "-count=1", "-v", "-run", "TestScenarios/^(go|ts|python|asyncio)$", "./tests/generated",
+		"-args", "-binary", proctest.Build(t))
+	for _, name := range []string{"go", "ts", "python", "asyncio"} {
+		if !strings.Contains(out, "--- PASS: TestScenarios/"+name+" ") {
+			t.Errorf("the scenarios have not run with the client %s:\n%s", name, out)
+		}
+	}
+}
+
 func TestRollingUpgrade(t *testing.T) {
 	if !*history {
 		t.Skip("run by make upgrade")
 	}
-	all := releases(t)
-	old, current := buildCommit(t, all[len(all)-1]).bin, proctest.Build(t)
+	old, current := buildCommit(t, lastRelease(t)).bin, proctest.Build(t)
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(signal.String(), func(t *testing.T) { upgrade(t, old, current, signal) })
 	}
@@ -44,7 +67,9 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	writers := make([]writer, 6)
 	for i := range writers {
 		writers[i].name = fmt.Sprint("w", i)
-		running.Go(func() { writers[i].run(ctx, t, cluster.Addrs[i%3]) })
+		running.Go(func() {
+			writers[i].run(ctx, t, redis.NewClient(&redis.Options{Addr: cluster.Addrs[i%3], MaxRetries: -1}))
+		})
 	}
 	cluster.DialLeader(t).Do("EVAL", "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1], i) redis.call('SET', i, '') end", "1", "scanned",
 		fmt.Sprint(scanned))
@@ -90,6 +115,60 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	}
 }
 
+// Two shards on three machines are upgraded machine by machine. Slots move while their leaders have different releases.
+func TestRollingUpgradeOfShards(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	current, installed := proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	check(t, os.Symlink(buildCommit(t, lastRelease(t)).bin, installed))
+	secret := []string{"--set", "cluster-secret=the-secret-of-the-upgrade-test"}
+	s := proctest.StartShards(t, installed, 2, 3, secret...)
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	writers := make([]writer, 6)
+	for i := range writers {
+		writers[i].name = fmt.Sprint("w", i)
+		running.Go(func() { writers[i].run(ctx, t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: s.Addrs})) })
+	}
+	// gather moves the slots of all writers to one shard, and checks their submissions there.
+	gather := func(to int) {
+		id := s.DialLeader(t, to).Do("CLUSTER MYID").Text
+		for i := range writers {
+			w, from, target := &writers[i], s.DialLeader(t, 1-to), s.DialLeader(t, to)
+			slot := text(from.Do("CLUSTER KEYSLOT " + w.name))
+			proctest.Await(t, "the move of slot "+slot, func() bool {
+				from.Try("CLUSTER MIGRATESLOTS SLOTSRANGE", slot, slot, "NODE", id) // refused if the slot is moving or has moved
+				return target.Try("EXISTS {"+w.name+"}:fence") == "1"
+			})
+			w.AwaitWrites(t, 20)
+			w.verify(t, target.Addr)
+		}
+	}
+	for machine := range s.Addrs {
+		s.Nodes[machine].Signal(syscall.SIGTERM)
+		<-s.Nodes[machine].Done
+		s.Start(t, machine)
+		s.AwaitWhole(t)
+		for index, at := range []int{machine, (machine + 1) % len(s.Addrs)} { // the next machine is not upgraded yet
+			if leader := s.LeaderAddr(t, index); leader != s.Addr(index, at) {
+				run(t, ".", current, "cluster", "failover", "--addr", leader, s.Addr(index, at))
+			}
+		}
+		gather(0)
+		gather(1)
+		if machine == 1 { // a new shard dials its seed without knowing the seed's ID
+			joined := proctest.StartShards(t, current, 1, 1, append(secret, "--join", s.Addr(1, 2))...)
+			proctest.Await(t, "a third shard", func() bool { list, _ := proctest.Topology(joined.Addr(0, 0)); return len(list) == 3 })
+		}
+	}
+}
+
 const scanned = 10_000
 
 // beginScan scans half of the numbers up to scanned. finish scans the rest on another node, and checks that it has seen all.
@@ -122,8 +201,7 @@ type writer struct {
 	name string
 }
 
-func (w *writer) run(ctx context.Context, t *testing.T, addr string) {
-	rdb := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+func (w *writer) run(ctx context.Context, t *testing.T, rdb redis.UniversalClient) {
 	defer rdb.Close()
 	board := client.NewBoard(client.New(rdb, client.Options{}), w.name, "a", client.BoardOptions{FirstCome: true})
 	var fence int64

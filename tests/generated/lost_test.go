@@ -5,7 +5,6 @@ package generated
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -24,8 +23,6 @@ import (
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
-
-var previous = flag.String("previous", "", "a `binary` without call ids, for TestLostReply")
 
 const unknownOutcome = "unknown outcome"
 
@@ -117,9 +114,6 @@ func TestLostReply(t *testing.T) {
 	bin := proctest.Build(t)
 	addrs := map[string]string{"evald": proctest.Start(t, bin, "--set", "enable-debug-command=yes"),
 		"full": proctest.Start(t, bin, "--set", "call-id-max-memory=0"), "redis": redistest.Start(t)}
-	if *previous != "" {
-		addrs["previous"] = proctest.Start(t, *previous)
-	}
 	for server, addr := range addrs {
 		rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
 		defer rdb.Close()

@@ -18,7 +18,7 @@ var release = flag.String("release", "", "run TestBesideRelease with the clients
 // libraries with its own.
 func TestBesideRelease(t *testing.T) {
 	if *release == "" {
-		t.Skip("needs git history: make old-clients")
+		t.Skip("needs git history: make upgrade")
 	}
 	dir, python := t.TempDir(), pythons(t, "redis, flask, fastapi, httpx")[0]
 	command(t, "../..", nil, "git", "archive", "-o", dir+"/old.tar", *release, "clients/python")

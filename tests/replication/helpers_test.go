@@ -100,10 +100,8 @@ func startPeer(t *testing.T, peer redistest.Peer, args ...string) *node {
 		"--hz", "50", "--logfile", log}, args...)...))
 }
 
-func startEvald(t *testing.T, args ...string) *node { return startProgram(t, evald(t), args...) }
-
-func startProgram(t *testing.T, program string, args ...string) *node {
-	server := proctest.StartNode(t, program, args...)
+func startEvald(t *testing.T, args ...string) *node {
+	server := proctest.StartNode(t, evald(t), args...)
 	return &node{server.Dial(), t, server}
 }
 

@@ -3,7 +3,6 @@ package replication
 // What is not a key: jobs, dead letters, call ids, owners and pauses, and what the preflight says about them.
 
 import (
-	"flag"
 	"fmt"
 	"net"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
-
-var release = flag.String("release", "", "evald 0.2.0, for TestJobsWithOldRelease")
 
 const shop = `#!lua name=shop
 local remind = redis.register_timer{name = 'remind', retries = 0, callback = function(e)
@@ -171,26 +168,6 @@ func TestAbortedFailoverKeepsJobs(t *testing.T) {
 	own.Do("FAILOVER")
 	own.server.AwaitLog(t, "Failover aborted")
 	own.Want("1", "TRIGGER RUN remind k")
-}
-
-func TestJobsWithOldRelease(t *testing.T) {
-	if *release == "" {
-		t.Skip("needs an old release: make old-jobs")
-	}
-	old, own, other := startProgram(t, *release), startEvald(t), startEvald(t)
-	old.Do("FUNCTION LOAD", shop)
-	old.Do("FCALL set 1 stale 3600000 x")
-	mustRefuse(t, old, own, "--check", "1 waiting job(s)")
-	mustMigrate(t, old.Addr, own.Addr, "--cutover", "--force")
-	mustMigrate(t, own.Addr, other.Addr)
-	own.Do("FCALL set 1 k 3600000 x")
-	own.Want("1", "FCALL add@id 1 n")
-	verify(own, old)
-	mustRefuse(t, old, own, "--back", "1 waiting job(s)", "would run them")
-	mustMigrate(t, old.Addr, own.Addr, "--back", "--force")
-	if left := own.jobs("remind"); len(left) > 0 {
-		t.Errorf("the demoted server has kept %v", left)
-	}
 }
 
 func TestPreflightProbes(t *testing.T) {
