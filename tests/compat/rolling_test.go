@@ -34,6 +34,14 @@ func TestUpgradeKeepsClients(t *testing.T) {
 	venv, err := filepath.Abs(root + "/clients/python/.venv")
 	check(t, err)
 	check(t, os.Symlink(venv, dir+"/clients/python/.venv"))
+	// The scenarios of 0.7.0 expect the fences 1 and 2, but a fence is at least the time. Today's set the counters first.
+	const scenarios = "/tests/generated/scenarios/"
+	for _, name := range []string{"mutex.txt", "permits.txt"} {
+		writeFile(t, dir+scenarios+name, readFile(t, root+scenarios+name))
+	}
+	unnamed := dir + scenarios + "unnamed.txt"
+	writeFile(t, unnamed, strings.Replace(readFile(t, unnamed), "m.cycle => 1\nm.cycle => 2\n",
+		"redis SET lock:{report}:fence 8000000000000000\nm.cycle => 8000000000000001\nm.cycle => 8000000000000002\n", 1))
 	out := run(t, dir, "go", "test", "-pgo=off", "-count=1", "-v", "-run", "TestScenarios/^(go|ts|python|asyncio)$", "./tests/generated",
 		"-args", "-binary", proctest.Build(t))
 	for _, name := range []string{"go", "ts", "python", "asyncio"} {
