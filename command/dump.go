@@ -137,17 +137,6 @@ func restore(c *Ctx) error {
 		if err := codecs.AdjustRestored(&v, key); err != nil {
 			return err
 		}
-		if err := c.KS.RequireFormatOf(&v); err != nil {
-			return err
-		}
-	case v.Kind == rdb.Stream && v.Stream.Idempotent():
-		if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
-			return err
-		}
-	case v.Kind == rdb.Stream && v.Stream.HasReleased():
-		if err := c.KS.RequireNewestFormat(); err != nil {
-			return err
-		}
 	}
 	before := c.KS.Stats().Dirty
 	old := c.DB.Replaced(key)

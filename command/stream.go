@@ -256,9 +256,6 @@ func addEntry(c *Ctx, n *newID, pairs [][]byte, noCreate bool, t *trimming) erro
 		return nil
 	}
 	if n.producer != nil {
-		if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
-			return err
-		}
 		if n.message == nil {
 			n.message = appendContentID(c.scratch[:0], pairs)
 		}

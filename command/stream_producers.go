@@ -144,9 +144,6 @@ func xcfgset(c *Ctx) error {
 	if len(c.Args) == 2 {
 		return Error("ERR At least one parameter must be specified")
 	}
-	if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
-		return err
-	}
 	i := c.KS.Limits.Idempotence(s.Data())
 	i.Duration, i.MaxSize = cmp.Or(duration, i.Duration), cmp.Or(size, i.MaxSize)
 	if i != s.Data().Idempotence() {
@@ -179,9 +176,6 @@ func xidmprecord(c *Ctx) error {
 	case known && !c.KS.Replaying:
 		return Error("ERR IID already exists for this producer with a different stream ID")
 	default:
-		if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
-			return err
-		}
 		s.Remember(p.producer, p.message, id)
 		c.KS.Stats().Dirty++
 	}

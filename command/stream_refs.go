@@ -202,9 +202,6 @@ func xnack(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if err := c.KS.RequireNewestFormat(); err != nil {
-		return err
-	}
 	n := 0
 	for _, id := range o.ids {
 		p, pending := g.Pending(id)

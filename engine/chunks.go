@@ -1,7 +1,7 @@
 package engine
 
 // A large collection that one commit creates, as COPY, RESTORE or ZUNIONSTORE do, is stored in chunks instead of one row per
-// element. Since ChunkedFormat. Its rows with the prefix rowChunk are, by sub-key:
+// element. Since store format 7. Its rows with the prefix rowChunk are, by sub-key:
 //
 //	'c' number u32   a chunk: for each element its sub-key and its value, each after its length as a varint
 //	'r' first last   a range tombstone: the elements in the chunks from sub-key first to last are removed. Since format 9
@@ -69,8 +69,7 @@ func (ks *Keyspace) chooseChunks(t *touch) {
 }
 
 func (ks *Keyspace) suitsChunks(o *objectSlot) bool {
-	return o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && o.v.memory() <= maxChunkedElement*int64(o.v.length()) &&
-		ks.RequireFormat(ChunkedFormat) == nil
+	return o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && o.v.memory() <= maxChunkedElement*int64(o.v.length())
 }
 
 // encodeChunks writes the objects that chooseChunks has chosen, and continues the copies that the turn's tombstones pay for.

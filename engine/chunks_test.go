@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -131,16 +132,17 @@ func TestChunksGoWithTheirKey(t *testing.T) {
 		},
 	} {
 		r := newReplicated(t)
-		r.leader.KeepOlderFormat = true
+		minChunked := r.leader.MinChunked
+		r.leader.MinChunked = math.MaxInt
 		r.turn(func(db *engine.DB) {
 			for i := range 50 {
 				collections()["set"](db, from, i, true)
 			}
 		})
 		if countRows(&r.stored, 'n') > 0 {
-			t.Fatal("chunks in a cluster with an older member")
+			t.Fatal("chunks below MinChunked")
 		}
-		r.leader.KeepOlderFormat = false
+		r.leader.MinChunked = minChunked
 		if r.turn(func(db *engine.DB) { db.Copy(from, db, to) }); countRows(&r.stored, 'n') != 1 {
 			t.Fatal("a copy is not one chunk")
 		}

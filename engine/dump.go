@@ -110,7 +110,7 @@ func (s *Set) ints() iter.Seq[int64] {
 }
 
 // Restore stores v under key, which must be absent. It leaves out hash fields that have expired.
-// A module's value must come from ModuleCodecs.Decode, and needs RequireFormatOf.
+// A module's value must come from ModuleCodecs.Decode.
 func (db *DB) Restore(key []byte, v rdb.Value) {
 	expired := func(f rdb.Field) bool { return f.ExpireAt != 0 && f.ExpireAt < db.ks.now }
 	if !db.ks.Replaying && slices.ContainsFunc(v.Fields, expired) {

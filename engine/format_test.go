@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"testing"
+
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // formatRows collects the values written to formatRow.
@@ -19,16 +21,19 @@ func (w *formatRows) Set(key, value []byte) {
 
 func TestFormatRisesOnceAndOnlyWhenAllowed(t *testing.T) {
 	var w formatRows
-	ks := &Keyspace{KeepFormat: true}
+	ks := &Keyspace{format: 4}
 	for i, step := range []struct {
-		keep bool
-		err  error
-		rows string
-	}{{true, ErrOldFormat, ""}, {false, nil, "\x06"}, {true, nil, "\x06"}} {
-		ks.KeepFormat = step.keep
-		err := ks.RequireNewestFormat()
+		members byte
+		refused bool
+		rows    string
+	}{
+		{storeformat.V10, true, "\x0a"}, {storeformat.V10, true, "\x0a"},
+		{storeformat.V11, false, "\x0a\x0b"}, {storeformat.V10, false, "\x0a\x0b"},
+	} {
+		ks.MaxFormat = step.members
+		err := ks.RequireFormat(storeformat.V11)
 		ks.encodeFormat(&w)
-		if !errors.Is(err, step.err) || string(w.values) != step.rows {
+		if (err != nil) != step.refused || string(w.values) != step.rows {
 			t.Errorf("step %d: error %v, format rows %v", i, err, w.values)
 		}
 	}

@@ -165,7 +165,7 @@ func (q *Queue) Get(key []byte) (Record, bool) {
 	return Record{}, false
 }
 
-// Put adds or replaces a record, whose value must not lie in a queue. RequireNewestFormat must have succeeded.
+// Put adds or replaces a record, whose value must not lie in a queue.
 func (q *Queue) Put(r Record) {
 	db := q.db
 	name, e := q.find(r.Key)

@@ -125,10 +125,6 @@ type Keyspace struct {
 	Following bool
 	// StoresTime lets ShowTime ask for a commit. It is set while turns can be made durable.
 	StoresTime bool
-	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
-	KeepFormat bool
-	// KeepOlderFormat keeps the store below ChunkedFormat, because a member of the cluster may not read that.
-	KeepOlderFormat bool
 	// MaxFormat, unless it is 0, is the newest store format that every member of the cluster reads.
 	MaxFormat byte
 	// ShardsFormat, unless it is 0, is the newest store format that every other shard reads. Slot moves and the catalog can take any
@@ -136,6 +132,8 @@ type Keyspace struct {
 	ShardsFormat byte
 	// MinChunked is the length from which a new collection is stored in chunks. Tests lower it.
 	MinChunked int
+	// MaxMedium is the size in bytes up to which a collection is stored as one block. Tests lower it.
+	MaxMedium int
 	// MinBulk is the number of elements from which a trim is stored as a range, and a unit prepares its rows. Tests lower it.
 	MinBulk int
 	// FeedsChanges is set while a Feed reads every unit.
@@ -177,7 +175,8 @@ func New(o Options) *Keyspace {
 		panic("engine: Options.Random is required")
 	}
 	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, MinChunked: 128, MinBulk: defaultMinBulk,
-		named: map[byte]RowSource{}}
+		MaxMedium: maxMedium,
+		named:     map[byte]RowSource{}}
 	ks.keys = &hashKeys{siphash.RandomKey(), siphash.RandomKey()}
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}

@@ -38,7 +38,7 @@ func (ks *Keyspace) Link() Link { return ks.link }
 // Linked reports whether the keyspace is a replica.
 func (ks *Keyspace) Linked() bool { return ks.link.Stage != Unlinked }
 
-// SetLink changes the state as part of the running unit. The first call needs RequireNewestFormat.
+// SetLink changes the state as part of the running unit.
 func (ks *Keyspace) SetLink(l Link) {
 	old := ks.link
 	ks.record(touch{kind: touchShape, undo: func() { ks.link = old }})

@@ -112,7 +112,7 @@ func (ks *Keyspace) longString(e entry) *longString {
 
 // pages reports whether a string of n bytes is to be stored as a long string.
 func (ks *Keyspace) pages(n int) bool {
-	return n > maxInlineString && !ks.Following && (ks.Paged() || !ks.KeepFormat)
+	return n > maxInlineString && !ks.Following
 }
 
 // undoScope identifies the part of the running unit since its latest savepoint.

@@ -60,18 +60,19 @@ func TestInlineStringsAreConvertedOnce(t *testing.T) {
 		"rename": func(db *engine.DB) { db.Rename(longKey, []byte("x")); db.Rename([]byte("x"), longKey) },
 	} {
 		r := newReplicated(t)
-		r.leader.KeepFormat, r.follower.KeepFormat = true, true
-		r.turn(func(db *engine.DB) { db.SetString(longKey, longValue, engine.NoTTL) })
-		r.turn(change)
-		if n := r.stored.Len(); n != 2 {
-			t.Errorf("%s: %d rows in the old format, want the state and a header", name, n)
+		r.turn(func(db *engine.DB) {
+			r.leader.Following = true // it then keeps the string inline, as store format 4 did
+			db.SetString(longKey, longValue, engine.NoTTL)
+			r.leader.Following = false
+		})
+		if n := r.stored.Len(); n != 3 {
+			t.Errorf("%s: %d rows before the conversion, want the format, the state and a header", name, n)
 		}
-		r.leader.KeepFormat = false
 		r.turn(change)
 		if n := r.turn(change); n > 1000 {
 			t.Errorf("%s: %d bytes written after the conversion", name, n)
 		}
-		r.leader, r.follower = r.follower, r.leader // the format stays raised, whatever the new leader knows of the members
+		r.leader, r.follower = r.follower, r.leader
 		if n := r.turn(func(db *engine.DB) { db.GrowString([]byte("new"), 1e5, 0, 1)[0] = 1 }); n > 1000 {
 			t.Errorf("%s: the next leader wrote %d bytes", name, n)
 		}

@@ -3,18 +3,16 @@ package engine
 // A medium collection has outgrown Redis's small encodings, but is still one block and one row. flagOutgrown makes it answer as the hash
 // table or skip list that Redis would have. Since store format 10.
 
-import "github.com/evald/evald/internal/base/storeformat"
-
 const (
 	flagOutgrown = flagGrown
 	// maxMedium bounds the bytes that a change copies for undo, Raft and the archive. BenchmarkMediumBound shows their cost.
 	maxMedium = 4 << 10
 )
 
-// fitsMedium reports whether n elements of so many bytes can be one block, and then requires the store format. limit is Redis's for the
-// number of elements: a search passes at most twice as many as that allows.
+// fitsMedium reports whether n elements of so many bytes can be one block. limit is Redis's for the number of elements:
+// a search passes at most twice as many as that allows.
 func (ks *Keyspace) fitsMedium(n, limit, bytes int) bool {
-	return n-limit <= limit && bytes <= maxMedium && ks.RequireFormat(storeformat.V10) == nil
+	return n-limit <= limit && bytes <= ks.MaxMedium
 }
 
 // isInline reports whether the collection is in its key's block, or absent.

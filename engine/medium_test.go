@@ -21,10 +21,12 @@ func withUndo(ks *engine.Keyspace, f func()) {
 	ks.End()
 }
 
-// format returns a keyspace with the default limits whose store may have that format at most.
-func format(newest byte) *engine.Keyspace {
+// withMedium returns a keyspace with the default limits. Without medium collections, it has the layout of store format 9.
+func withMedium(medium bool) *engine.Keyspace {
 	ks := engine.New(engine.Options{Databases: enginetest.Databases, Random: rand.New(rand.NewPCG(1, 2)).Uint64})
-	ks.MaxFormat = newest
+	if !medium {
+		ks.MaxMedium = 0
+	}
 	ks.BeginTurn(1e15)
 	return ks
 }
@@ -35,7 +37,7 @@ func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 	converted := 0
 	for seed := range testseed.Range(uint64(10)) {
 		older, newer, follower, stored := enginetest.New(seed), enginetest.New(seed), enginetest.New(seed), &enginetest.Rows{}
-		older.MaxFormat = storeformat.V9
+		older.MaxMedium = 0
 		loads := []*enginetest.Workload{enginetest.NewWorkload(older, seed), enginetest.NewWorkload(newer, seed)}
 		applier, feed := follower.NewApplier(), older.NewFeed()
 		for turn := range 100 {
@@ -44,12 +46,9 @@ func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 				withUndo(w.KS, func() { w.KS.ExpireDue(math.MaxInt) })
 			}
 			if turn == 50 {
-				if older.Format() > storeformat.V9 || older.Repacking() {
-					t.Fatalf("seed %d: the new format is used too early", seed)
-				}
-				older.MaxFormat = 0
+				older.MaxMedium = newer.MaxMedium
 			}
-			if older.Repacking() {
+			if turn >= 50 && older.Repacking() {
 				withUndo(older, func() {
 					converted += older.Repack()
 					older.Touched(0, func(_ int, key []byte) { t.Errorf("seed %d: WATCH sees the conversion of %s", seed, key) })
@@ -78,7 +77,7 @@ func TestMediumCollectionsActAsBigOnes(t *testing.T) {
 // A shape adds element i to the key "k".
 type shape func(db *engine.DB, i int)
 
-var theKey = []byte("k")
+var theKey, defaultMedium = []byte("k"), withMedium(true).MaxMedium
 
 func hashOf(valueBytes int, expires bool) shape {
 	return func(db *engine.DB, i int) {
@@ -143,8 +142,8 @@ func TestLayoutAtTheLimits(t *testing.T) {
 		"sorted set, too many bytes": {sortedSetOf(long), 64, "skiplist", false},
 	} {
 		var dumpTypes []byte
-		for _, newest := range []byte{storeformat.V9, storeformat.V10} {
-			ks, stored := format(newest), &enginetest.Rows{}
+		for _, medium := range []bool{false, true} {
+			ks, stored := withMedium(medium), &enginetest.Rows{}
 			db := ks.DB(0)
 			c.shape.add(ks, 0, c.n)
 			withUndo(ks, func() {
@@ -155,10 +154,10 @@ func TestLayoutAtTheLimits(t *testing.T) {
 				db.Restore([]byte("restored"), v)
 			})
 			ks.EncodeTurn(stored)
-			if oneRow := elementRows(stored) == 0; oneRow != (c.oneRow && newest == storeformat.V10) {
-				t.Errorf("%s in format %d: %d rows of elements", name, newest, elementRows(stored))
+			if oneRow := elementRows(stored) == 0; oneRow != (c.oneRow && medium) {
+				t.Errorf("%s, medium %v: %d rows of elements", name, medium, elementRows(stored))
 			}
-			ks = format(storeformat.V10)
+			ks = withMedium(true)
 			if err := stored.Load(ks); err != nil {
 				t.Fatal(err)
 			}
@@ -168,11 +167,11 @@ func TestLayoutAtTheLimits(t *testing.T) {
 				}
 			})
 			if ks.EncodeTurn(stored); c.oneRow != (elementRows(stored) == 0) || c.oneRow && ks.Format() != storeformat.V10 {
-				t.Errorf("%s from format %d: %d rows of elements in format %d", name, newest, elementRows(stored), ks.Format())
+				t.Errorf("%s, converted from medium %v: %d rows of elements in format %d", name, medium, elementRows(stored), ks.Format())
 			}
 			for _, key := range []string{"k", "copy", "restored"} {
 				if in, _ := ks.DB(0).Inspect([]byte(key)); in.Encoding != c.encoding || in.Len != c.n {
-					t.Errorf("%s from format %d: %s is a %s of %d", name, newest, key, in.Encoding, in.Len)
+					t.Errorf("%s, converted from medium %v: %s is a %s of %d", name, medium, key, in.Encoding, in.Len)
 				}
 			}
 		}
@@ -183,14 +182,14 @@ func TestLayoutAtTheLimits(t *testing.T) {
 }
 
 func TestConversionDeletesTheRowOfAFieldThatWasJustRemoved(t *testing.T) {
-	ks, stored := format(storeformat.V9), &enginetest.Rows{}
+	ks, stored := withMedium(false), &enginetest.Rows{}
 	hashOf(65, false).add(ks, 0, 3)
 	ks.EncodeTurn(stored)
 	withUndo(ks, func() {
 		h, _ := ks.DB(0).HashForUpdate(theKey)
 		h.Delete([]byte("1"))
 	})
-	ks.MaxFormat = 0
+	ks.MaxMedium = defaultMedium
 	withUndo(ks, func() { ks.Repack() })
 	if ks.EncodeTurn(stored); elementRows(stored) != 0 {
 		t.Errorf("%d rows of elements are left", elementRows(stored))
@@ -198,7 +197,7 @@ func TestConversionDeletesTheRowOfAFieldThatWasJustRemoved(t *testing.T) {
 }
 
 func TestMediumSortedSetKeepsTheSignOfZero(t *testing.T) {
-	ks := format(storeformat.V10)
+	ks := withMedium(true)
 	sortedSetOf("m").add(ks, 0, 128)
 	withUndo(ks, func() {
 		z, _ := ks.DB(0).ZSetForUpdate(theKey)
@@ -223,14 +222,14 @@ func TestScanAcrossLayouts(t *testing.T) {
 	}
 	for n, s := range map[int]shape{520: hashOf(1, false), 200: setOf("m"), 600: setOf(""), 201: sortedSetOf("m")} {
 		for _, change := range []string{"none", "growth", "conversion"} {
-			ks, seen, steps := format(storeformat.V10), map[string]bool{}, 0
+			ks, seen, steps := withMedium(true), map[string]bool{}, 0
 			if change == "conversion" {
-				ks.MaxFormat = storeformat.V9
+				ks.MaxMedium = 0
 			}
 			s.add(ks, 0, n)
 			for cursor := uint64(0); steps == 0 || cursor != 0; steps++ {
 				cursor = scan(ks.DB(0), cursor, func(name []byte) { seen[strings.TrimPrefix(string(name), "m")] = true })
-				if ks.MaxFormat = 0; steps == 4 && change == "growth" {
+				if ks.MaxMedium = defaultMedium; steps == 4 && change == "growth" {
 					s.add(ks, n, 3*n)
 				} else if steps == 4 {
 					withUndo(ks, func() { ks.Repack() })
@@ -247,7 +246,7 @@ func TestScanAcrossLayouts(t *testing.T) {
 
 // The heap of hashes must follow their blocks through defragmentation.
 func TestFieldsExpireAfterCompaction(t *testing.T) {
-	ks := format(storeformat.V10)
+	ks := withMedium(true)
 	db := ks.DB(0)
 	withUndo(ks, func() {
 		for i := range 8000 {
@@ -275,7 +274,7 @@ func TestFieldsExpireAfterCompaction(t *testing.T) {
 
 // A trigger sees the expiry of a field apart from the write that has found it.
 func TestVersionBetweenAnExpiryAndAWrite(t *testing.T) {
-	ks := format(storeformat.V10)
+	ks := withMedium(true)
 	hashOf(5, true).add(ks, 0, 1)
 	hashOf(5, false).add(ks, 1, 2)
 	ks.BeginTurn(3e15)
@@ -300,7 +299,7 @@ func TestVersionBetweenAnExpiryAndAWrite(t *testing.T) {
 // A Redis replica gets only the changed elements.
 func TestFeedOfMediumCollections(t *testing.T) {
 	for _, s := range []shape{hashOf(5, true), hashOf(65, false), setOf(strings.Repeat("m", 64)), sortedSetOf(strings.Repeat("m", 64))} {
-		ks := format(storeformat.V10)
+		ks := withMedium(true)
 		s.add(ks, 10, 30)
 		withUndo(ks, func() {
 			s(ks.DB(0), 5)
@@ -326,7 +325,7 @@ func BenchmarkMediumBound(b *testing.B) {
 	for _, n := range []int{128, 256, 512, 1024} {
 		for _, limit := range []int{n, 0} {
 			b.Run(fmt.Sprintf("members=%d/block=%v", n, limit > 0), func(b *testing.B) {
-				ks, rng, names := format(storeformat.V10), rand.New(rand.NewPCG(1, 2)), make([][]byte, 4000)
+				ks, rng, names := withMedium(true), rand.New(rand.NewPCG(1, 2)), make([][]byte, 4000)
 				ks.Limits.ZSetMaxListpackEntries = limit
 				for i := range names {
 					names[i] = fmt.Append(nil, "player:", i)

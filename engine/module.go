@@ -14,8 +14,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // Limits of module values.
@@ -67,7 +65,6 @@ func (h typeHeader) pageSize() int  { return 1 << h[2] }
 func (h typeHeader) size() int      { return 4 + int(h[3]) }
 func (h typeHeader) name() []byte   { return h[4:h.size()] }
 func (h typeHeader) maxInline() int { return min(16*h.pageSize(), maxInlineModule) }
-func (h typeHeader) format() byte   { return storeformat.OfType(string(h.name())) }
 func (h typeHeader) decode() ModuleType {
 	return ModuleType{string(h.name()), h.version(), h.pageSize()}
 }
@@ -112,20 +109,6 @@ func inlineRecords(b []byte) iter.Seq2[uint64, []byte] {
 			at = to
 		}
 	}
-}
-
-// inlineFormat returns the store format that a valid inline value needs.
-func inlineFormat(b []byte) byte {
-	format := typeHeader(b).format()
-	for id, record := range inlineRecords(b) {
-		if id < mapRecord {
-			continue
-		}
-		for key, _, rest, ok := packedMap(record).next(); ok; key, _, rest, ok = rest.next() {
-			format = max(format, entryFormat(uint32(id), key))
-		}
-	}
-	return format
 }
 
 func appendInlinePrefix(dst []byte, id uint64, n int) []byte {
@@ -229,13 +212,9 @@ func (m *ModuleValue) Type() ModuleType { return m.header().decode() }
 // Version returns Type().Version without allocating.
 func (m *ModuleValue) Version() int { return m.header().version() }
 
-// Create makes the key an empty value of the valid type t. A previous value is dropped, but its expiry stays. The
-// only errors are those of RequireFormat.
-func (m *ModuleValue) Create(t ModuleType) error {
+// Create makes the key an empty value of the valid type t. A previous value is dropped, but its expiry stays.
+func (m *ModuleValue) Create(t ModuleType) {
 	db := m.v.db
-	if err := db.ks.RequireFormat(storeformat.OfType(t.Name)); err != nil {
-		return err
-	}
 	if m.o != nil {
 		m.v.e = db.change(m.v.e)
 		db.ks.dropObject(entryObject(m.v.e))
@@ -243,13 +222,10 @@ func (m *ModuleValue) Create(t ModuleType) error {
 	}
 	m.count()
 	m.v.setInline(kindModule, t.appendHeader(db.ks.scratch[:0]))
-	return nil
 }
 
 // SetModule stores m, which comes from NewModuleValue and must not be used again, under key, which must be absent.
-// RequireFormat must have succeeded for m.Format().
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
-	db.ks.wantFormat = max(db.ks.wantFormat, m.Format())
 	db.ks.stats.Dirty++
 	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil && m.o.deadline == 0 {
 		b := append(db.ks.scratch[:0], m.o.header...)
@@ -265,19 +241,6 @@ func (db *DB) SetModule(key []byte, m *ModuleValue) {
 		}
 	}
 	db.insertObject(key, kindModuleBig, m.o, NoTTL)
-}
-
-// Format returns the store format that the value needs.
-func (m *ModuleValue) Format() byte {
-	switch {
-	case m.o == nil:
-		return inlineFormat(m.v.inline())
-	case m.hasReserved():
-		return storeformat.V8
-	case m.o.entries > 0:
-		return max(ChunkedFormat, m.header().format())
-	}
-	return m.header().format()
 }
 
 // Buffer returns a buffer for reading.

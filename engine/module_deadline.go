@@ -84,8 +84,8 @@ func (m *ModuleValue) Deadline() int64 {
 	return m.o.deadline
 }
 
-// SetDeadline replaces the deadline by one up to 2^53. 0 removes it. The only errors are those of RequireFormat.
-func (m *ModuleValue) SetDeadline(at int64) (err error) {
+// SetDeadline replaces the deadline by one up to 2^53. 0 removes it.
+func (m *ModuleValue) SetDeadline(at int64) {
 	switch x := m.Map(reserved.Map); at {
 	case m.Deadline():
 	case 0:
@@ -93,9 +93,8 @@ func (m *ModuleValue) SetDeadline(at int64) (err error) {
 	default:
 		var value [8]byte
 		binary.BigEndian.PutUint64(value[:], uint64(at))
-		_, err = x.Set([]byte(reserved.DeadlineKey), value[:])
+		x.Set([]byte(reserved.DeadlineKey), value[:])
 	}
-	return err
 }
 
 // Deadlines returns how many values have a deadline, and how many of them wait for a retry.

@@ -19,7 +19,7 @@ import (
 func newValue(db *engine.DB, key string) *engine.ModuleValue {
 	db.Delete([]byte(key))
 	m, _ := db.ModuleForUpdate([]byte(key), "workload")
-	_ = m.Create(engine.ModuleType{Name: "workload", PageSize: 64})
+	m.Create(engine.ModuleType{Name: "workload", PageSize: 64})
 	return &m
 }
 
@@ -49,7 +49,7 @@ func TestDeadlinesAgainstScan(t *testing.T) {
 			w.Turn()
 			now := r.leader.Now()
 			inUnit(r.leader, func() {
-				_ = newValue(r.leader.DB(rng.IntN(2)), fmt.Sprint("key:", rng.IntN(12))).SetDeadline(now + rng.Int64N(3))
+				newValue(r.leader.DB(rng.IntN(2)), fmt.Sprint("key:", rng.IntN(12))).SetDeadline(now + rng.Int64N(3))
 			})
 			var e entry
 			r.leader.EncodeTurn(both{&e, &r.stored})
@@ -84,7 +84,10 @@ func TestDeadlinesAgainstScan(t *testing.T) {
 func TestDeadlinesOfIdleSlots(t *testing.T) {
 	ks, frozen := own(enginetest.New(1), slots.All()), slotsOf("a")
 	ks.BeginTurn(5000)
-	inUnit(ks, func() { _, _ = newValue(ks.DB(0), "a").SetDeadline(1), newValue(ks.DB(0), "b").SetDeadline(2) })
+	inUnit(ks, func() {
+		newValue(ks.DB(0), "a").SetDeadline(1)
+		newValue(ks.DB(0), "b").SetDeadline(2)
+	})
 	expect := func(state string, want int) {
 		t.Helper()
 		if got := dueValues(ks); len(got) != want {
@@ -99,22 +102,4 @@ func TestDeadlinesOfIdleSlots(t *testing.T) {
 	expect("foreign", 0)
 	own(ks, slots.All())
 	expect("owned", 2)
-}
-
-func TestReservedEntriesNeedFormat8(t *testing.T) {
-	for _, key := range [][]byte{[]byte(reserved.DeadlineKey), reserved.AppendVectorKey(nil, 1, nil)} {
-		ks := enginetest.New(1)
-		inUnit(ks, func() {
-			m := newValue(ks.DB(0), "k")
-			ks.MaxFormat = storeformat.V7
-			if _, err := m.Map(reserved.Map).Set(key, []byte("12345678")); err == nil || m.Map(reserved.Map).Len() != 0 {
-				t.Errorf("format 7 took %q", key)
-			}
-			ks.MaxFormat = 0
-			_, err := m.Map(reserved.Map).Set(key, []byte("12345678"))
-			if err != nil || m.Format() != storeformat.V8 || m.Clone().Format() != storeformat.V8 {
-				t.Errorf("%q: format %d, of a copy %d, error %v; want 8", key, m.Format(), m.Clone().Format(), err)
-			}
-		})
-	}
 }

@@ -1,6 +1,6 @@
 package engine
 
-// The ordered maps of a module value. Since ChunkedFormat. Like buffers they are numbered, and empty at first.
+// The ordered maps of a module value. Since store format 7. Like buffers they are numbered, and empty at first.
 //
 // In an inline value, map n is the record with the id mapRecord+n. It holds the entries in order, each as its key and its
 // value after their lengths as varints. In a moduleObject, each entry is an element row with the sub-key
@@ -16,7 +16,6 @@ import (
 
 	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/internal/base/reserved"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 const (
@@ -40,14 +39,6 @@ func isEntrySub(sub []byte) bool {
 
 func splitEntrySub(sub []byte) (id uint32, key []byte) {
 	return binary.BigEndian.Uint32(sub), sub[entrySub:]
-}
-
-// entryFormat returns the store format that an entry needs.
-func entryFormat(id uint32, key []byte) byte {
-	if reserved.Is(id, key) {
-		return storeformat.V8
-	}
-	return ChunkedFormat
 }
 
 // packedMap is the record of an inline map.
@@ -193,15 +184,8 @@ func (x ModuleMap) Walk(rank int, down bool, f func(key, value []byte) bool) {
 }
 
 // Set stores copies of key and value, which must be within the limits and must not lie in this module value. It reports
-// whether the key is new. It fails, before any change, only if the store's format has no maps yet.
-func (x ModuleMap) Set(key, value []byte) (added bool, err error) {
-	if db := x.m.v.db; db != nil {
-		if err := db.ks.RequireFormat(entryFormat(x.id, key)); err != nil {
-			return false, err
-		}
-	}
-	return x.change(key, value, true), nil
-}
+// whether the key is new.
+func (x ModuleMap) Set(key, value []byte) (added bool) { return x.change(key, value, true) }
 
 // Delete removes key, which must not lie in this module value, and reports whether it existed.
 func (x ModuleMap) Delete(key []byte) bool {

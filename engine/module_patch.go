@@ -154,7 +154,7 @@ func (db *DB) ApplyPatch(key, patch []byte) error {
 	return err
 }
 
-func (m *ModuleValue) applyOperation(r *patchReader) (err error) {
+func (m *ModuleValue) applyOperation(r *patchReader) error {
 	kind, id := r.number('z'), uint32(r.number(math.MaxUint32))
 	switch kind {
 	case 'r':
@@ -169,8 +169,8 @@ func (m *ModuleValue) applyOperation(r *patchReader) (err error) {
 		}
 	case 's':
 		if key, value := r.field(MaxMapKey), r.field(MaxMapValue); !r.failed && id != termsMap {
-			_, err = m.Map(id).Set(key, value)
-			return err
+			m.Map(id).Set(key, value)
+			return nil
 		}
 	case 'd':
 		if key := r.field(MaxMapKey); !r.failed && id != termsMap {
@@ -183,7 +183,8 @@ func (m *ModuleValue) applyOperation(r *patchReader) (err error) {
 			terms = append(terms, r.field(MaxMapKey))
 		}
 		if !r.failed {
-			return m.SetTerms(terms)
+			m.SetTerms(terms)
+			return nil
 		}
 	}
 	return errPatch

@@ -16,9 +16,7 @@ func FuzzApplyPatch(f *testing.F) {
 		defer ks.End()
 		db, key := ks.DB(0), []byte("k")
 		m, _ := db.ModuleForUpdate(key, "t")
-		if err := m.Create(ModuleType{"t", 1, 64}); err != nil {
-			t.Fatal(err)
-		}
+		m.Create(ModuleType{"t", 1, 64})
 		if db.ApplyPatch(key, patch) != nil {
 			return
 		}

@@ -203,9 +203,6 @@ func (db *DB) CopyAdjusted(from []byte, dst *DB, to []byte) error {
 	if err := adjust(copied, nil); err != nil {
 		return err
 	}
-	if err := db.ks.RequireFormat(copied.Format()); err != nil {
-		return err
-	}
 	if old := dst.find(to); old != nil {
 		dst.remove(to, old)
 	}

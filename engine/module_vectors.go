@@ -137,16 +137,6 @@ func (ks *Keyspace) StartVectorIndexes(start func(entries ModuleMap, set byte) V
 	}
 }
 
-// hasReserved reports whether the value has a deadline or vectors. Their keys sort last.
-func (m *ModuleValue) hasReserved() (found bool) {
-	x := m.Map(reserved.Map)
-	x.Walk(x.Len()-1, true, func(key, _ []byte) bool {
-		found = reserved.Is(reserved.Map, key)
-		return false
-	})
-	return found
-}
-
 // countReserved derives the deadline and the sets of vectors from maps that were copied as a whole.
 func (o *moduleObject) countReserved() {
 	o.maps[reserved.Map].Walk(0, false, func(key, value []byte) bool {

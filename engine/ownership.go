@@ -40,7 +40,7 @@ type Handover struct {
 // Ownership returns nil unless the keyspace is a shard.
 func (ks *Keyspace) Ownership() *Ownership { return ks.ownership }
 
-// SetOwnership changes it as part of the running unit. The first call needs RequireNewestFormat.
+// SetOwnership changes it as part of the running unit.
 func (ks *Keyspace) SetOwnership(o *Ownership) {
 	old := ks.ownership
 	ks.record(touch{kind: touchShape, undo: func() { ks.useOwnership(old) }})

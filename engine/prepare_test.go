@@ -193,26 +193,24 @@ func (c *rowCount) Delete([]byte)           { c.rows++ }
 func (c *rowCount) DeleteRange(_, _ []byte) { c.ranges++ }
 
 // A node of an older release would ignore a range within a list.
-func TestTrimIsOneRangeFromFormat9(t *testing.T) {
-	for format, ranges := range map[byte]int{storeformat.V8: 0, storeformat.V9: 1} {
-		ks, key := engine.New(engine.Options{Random: rand.Uint64}), []byte("list")
-		ks.MaxFormat, ks.MinChunked = format, math.MaxInt
-		change := func(f func(*engine.List)) (c rowCount) {
-			ks.BeginTurn(1)
-			ks.Begin(true)
-			l, _ := ks.DB(0).ListForUpdate(key)
-			f(&l)
-			ks.End()
-			ks.EncodeTurn(&c)
-			return c
+func TestTrimIsOneRange(t *testing.T) {
+	ks, key := engine.New(engine.Options{Random: rand.Uint64}), []byte("list")
+	ks.MinChunked = math.MaxInt
+	change := func(f func(*engine.List)) (c rowCount) {
+		ks.BeginTurn(1)
+		ks.Begin(true)
+		l, _ := ks.DB(0).ListForUpdate(key)
+		f(&l)
+		ks.End()
+		ks.EncodeTurn(&c)
+		return c
+	}
+	change(func(l *engine.List) {
+		for range 100_000 {
+			l.PushTail([]byte("element"))
 		}
-		change(func(l *engine.List) {
-			for range 100_000 {
-				l.PushTail([]byte("element"))
-			}
-		})
-		if got := change(func(l *engine.List) { l.Trim(50_000, l.Len()) }); got.ranges != ranges || (got.rows < 1000) != (ranges == 1) {
-			t.Errorf("format %d: a trim writes %d rows and %d ranges", format, got.rows, got.ranges)
-		}
+	})
+	if got := change(func(l *engine.List) { l.Trim(50_000, l.Len()) }); got.ranges != 1 || got.rows >= 1000 {
+		t.Errorf("a trim writes %d rows and %d ranges", got.rows, got.ranges)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"errors"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // An ordered object can lose a range of elements at once.
@@ -54,7 +53,7 @@ func (b *bigStream) dropRange(first, last []byte) error {
 
 // storesRanges reports whether a trim may be recorded as a range.
 func (ks *Keyspace) storesRanges() bool {
-	return !ks.Watched && !ks.FeedsChanges && !ks.exporting() && ks.UsableFormat() >= storeformat.V9
+	return !ks.Watched && !ks.FeedsChanges && !ks.exporting()
 }
 
 func (ks *Keyspace) exporting() bool { return ks.shard != nil && ks.shard.exporter != nil }
@@ -62,7 +61,6 @@ func (ks *Keyspace) exporting() bool { return ks.shard != nil && ks.shard.export
 // cutRange records the removal of the elements within bounds (see dropRange), and then calls detach. attach undoes that.
 func (v *value) cutRange(bounds []byte, detach, attach func()) {
 	ks := v.db.ks
-	_ = ks.RequireFormat(storeformat.V9) // storesRanges has checked it
 	if !v.touched {
 		v.touched = true
 		v.db.modified(v.key)

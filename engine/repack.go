@@ -10,7 +10,6 @@ import (
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/intset"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // mediumForm is a collection as one block's value.
@@ -134,7 +133,7 @@ const repackWork = 1024
 
 // Repacking reports whether Repack has work.
 func (ks *Keyspace) Repacking() bool {
-	return !ks.repack.done && ks.UsableFormat() >= storeformat.V10 && !ks.Following && len(ks.suspended) == 0
+	return !ks.repack.done && !ks.Following && len(ks.suspended) == 0
 }
 
 // Repack stores some more big collections as one block if they fit, and returns how many. The caller surrounds it with a unit of its own.

@@ -233,8 +233,6 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 			if !t.had {
 				b.key = append(b.key[:0], rowElement, t.db)
 				del(b.key)
-			}
-			if !t.had && ks.format >= ChunkedFormat {
 				b.key = append(b.key[:0], rowChunk, t.db)
 				del(b.key)
 			}

@@ -59,7 +59,7 @@ func TestCursorHoldsInEveryTable(t *testing.T) {
 		} {
 			var nodes []*engine.Keyspace
 			for _, n := range []int{always, always + 20, 3 * always, 20 * always} {
-				ks := withSecret(seed, []byte{storeformat.V9, storeformat.V10, storeformat.Current}[rng.IntN(3)])
+				ks := withSecret(seed, []byte{storeformat.V10, storeformat.Current}[rng.IntN(2)])
 				add(ks, n)
 				nodes = append(nodes, ks)
 			}

@@ -18,6 +18,6 @@ func ShiftTimes(w *rdb.Writer, payload []byte, ms int64) (_ []byte, unshifted bo
 	if m.Deadline() == 0 {
 		return payload, false, nil
 	}
-	err = m.SetDeadline(max(1, min(m.Deadline()+ms, 1<<53)))
-	return dumpRaw(m, w, noYield), true, err
+	m.SetDeadline(max(1, min(m.Deadline()+ms, 1<<53)))
+	return dumpRaw(m, w, noYield), true, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 var errBadRecord = errors.New("malformed record")
@@ -105,11 +104,6 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 		return nil
 	}
 	access, err := im.header(r, h, flags)
-	if err == nil && h.kind == kindModule {
-		err = im.ks.RequireLocalFormat(inlineFormat(h.value))
-	} else if err == nil && (h.kind == kindHashTimed || h.kind.Type().Keyed() && h.flags&flagOutgrown != 0) {
-		err = im.ks.RequireLocalFormat(storeformat.V10)
-	}
 	switch {
 	case err != nil:
 		return err
@@ -227,29 +221,8 @@ func validSub(o object, sub []byte) bool {
 	return true
 }
 
-// elementFormat returns the store format that an element of a module value needs.
-func elementFormat(sub, val []byte) byte {
-	switch h := typeHeader(val); {
-	case isEntrySub(sub):
-		return entryFormat(splitEntrySub(sub))
-	case len(sub) == 0 && h.valid():
-		return h.format()
-	}
-	return 0
-}
-
 func (im *Importer) putElement(i uint32, op byte, sub, val []byte) (err error) {
 	ks, o := im.ks, im.ks.objects.at(i).v
-	if _, ok := o.(*moduleObject); ok {
-		if err := ks.RequireLocalFormat(elementFormat(sub, val)); err != nil {
-			return err
-		}
-	}
-	if _, ok := o.(*bigStream); ok && sub[0] >= stream.RowIdempotence {
-		if err := ks.RequireLocalFormat(ProducersFormat); err != nil {
-			return err
-		}
-	}
 	before := o.memory()
 	ks.touchElement(i, sub)
 	if op == opPut {

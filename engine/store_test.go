@@ -88,9 +88,9 @@ func TestStoreEqualsAdding(t *testing.T) {
 // Only the small encoding drops the sign of a zero score. The member that rules it out may come last in the payload.
 func TestRestoreKeepsTheSignOfZero(t *testing.T) {
 	for _, longest := range []int{64, 65, 5000} {
-		for _, format := range []byte{0, storeformat.V9} {
+		for _, medium := range []int{maxMedium, 0} {
 			ks := New(Options{Databases: 1, Random: rand.New(rand.NewPCG(1, 2)).Uint64})
-			ks.MaxFormat = format
+			ks.MaxMedium = medium
 			ks.Begin(true)
 			v := rdb.Value{Kind: rdb.ZSet}
 			for _, name := range []string{"z", "y", strings.Repeat("a", longest)} {

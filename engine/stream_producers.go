@@ -6,11 +6,7 @@ import (
 	"cmp"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/storeformat"
 )
-
-// ProducersFormat is the store format that SetIdempotence and Remember need.
-const ProducersFormat = storeformat.V8
 
 // expireAtOnce is how many expired messages one new entry removes.
 const expireAtOnce = 16

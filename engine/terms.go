@@ -73,9 +73,8 @@ func (ks *Keyspace) addsTerms(v object) {
 	}
 }
 
-// SetTerms replaces the value's terms. Each has at most MaxMapKey bytes, and must not lie in the value. It fails, before any
-// change, only if the store's format has no terms yet.
-func (m *ModuleValue) SetTerms(terms [][]byte) error {
+// SetTerms replaces the value's terms. Each has at most MaxMapKey bytes, and must not lie in the value.
+func (m *ModuleValue) SetTerms(terms [][]byte) {
 	x, keep := m.Map(termsMap), map[string]bool{}
 	var added, removed [][]byte
 	for _, term := range terms {
@@ -91,12 +90,9 @@ func (m *ModuleValue) SetTerms(terms [][]byte) error {
 		return true
 	})
 	if len(added)+len(removed) == 0 {
-		return nil
+		return
 	}
 	if db := m.v.db; db != nil {
-		if err := db.ks.RequireFormat(ChunkedFormat); err != nil {
-			return err
-		}
 		db.ks.changeViews(TermsView, 0)
 	}
 	if m.touchKey(); m.o == nil {
@@ -108,7 +104,6 @@ func (m *ModuleValue) SetTerms(terms [][]byte) error {
 	for _, term := range added {
 		x.change(term, nil, true)
 	}
-	return nil
 }
 
 // Terms calls f for the value's terms in order, until it returns false.

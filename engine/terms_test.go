@@ -16,9 +16,9 @@ import (
 func setTerms(db *engine.DB, key string, terms ...[]byte) {
 	m, _ := db.ModuleForUpdate([]byte(key), "workload")
 	if !m.Exists() {
-		_ = m.Create(engine.ModuleType{Name: "workload", PageSize: 64})
+		m.Create(engine.ModuleType{Name: "workload", PageSize: 64})
 	}
-	_ = m.SetTerms(terms)
+	m.SetTerms(terms)
 }
 
 // scanForTerms is FindByTerms without the index.

@@ -45,7 +45,7 @@ func TestUnitSize(t *testing.T) {
 		},
 	} {
 		ks := New(Options{Random: rand.New(rand.NewPCG(1, 2)).Uint64})
-		ks.KeepOlderFormat = true // the limit counts a row per element, also for a collection in chunks
+		ks.MinChunked, ks.MaxMedium = 1<<30, 0 // the limit counts a row per element, also for a collection in chunks
 		ks.BeginTurn(1_000_000)
 		ks.Begin(true)
 		for i := range 1000 {

@@ -26,7 +26,6 @@ func oldStore(t *testing.T, version byte) (*crashfs.FS, [32]byte) {
 	if err := errors.Join(s.db.Set(formatRow, []byte{version}, pebble.NoSync), s.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	ks.KeepFormat = true
 	w := enginetest.NewWorkload(ks, 4)
 	for range 30 {
 		w.Turn()

@@ -68,6 +68,7 @@ type core struct {
 	space     space
 	stall     stall
 	formats   map[uint64]formatReport // by node
+	outdated  map[uint64]uint64       // by member: the term in which it reported a format below storeformat.Minimum
 
 	marks [60]uint64 // what was committed at the end of each of the last seconds, the newest first
 
@@ -93,7 +94,8 @@ type config struct {
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]pulse{}, renewed: true,
-		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}, listening: map[uint64]int64{}}
+		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}, listening: map[uint64]int64{},
+		outdated: map[uint64]uint64{}}
 	c.timing = timing{configured: o.timeout, timeout: max(o.timeout, minElectionTimeout), roundTrips: map[uint64]time.Duration{}}
 	c.placement = placement{priority: defaultPriority, noVote: o.noVote, willing: o.now + int64(steadyTime), distrust: map[uint64]distrust{}}
 	c.space = space{reports: map[uint64]spaceReport{}, growth: unlimited, removals: unlimited}
@@ -173,6 +175,9 @@ func fromNodes(t raftpb.MessageType) bool {
 func (c *core) step(now int64, m *raftpb.Message) {
 	c.now = now
 	if !fromNodes(m.GetType()) || m.GetTo() != c.id || m.GetFrom() == c.id || m.GetFrom() == raft.None || raft.IsLocalMsgTarget(m.GetFrom()) {
+		return
+	}
+	if c.refusesOutdated(m) {
 		return
 	}
 	c.heard[m.GetFrom()] = now

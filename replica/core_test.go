@@ -32,6 +32,8 @@ type testNode struct {
 	reader  reader
 	members []byte
 	copies  int
+	format  uint64   // if not 0, the store format that it reports
+	lines   []string // of its server log
 }
 
 // storeAt returns the Store through which a server would see the core when the clock shows now.
@@ -130,7 +132,11 @@ func (c *testCluster) run() {
 			for _, f := range w.calls {
 				f()
 			}
+			n.lines = append(n.lines, w.lines...)
 			for _, m := range w.messages {
+				if n.format != 0 && m.GetType() == raftpb.MsgHeartbeatResp {
+					m.RejectHint = &n.format
+				}
 				if to := c.node(m.GetTo()); to != nil && !n.cut && !to.cut {
 					to.step(c.now, m)
 				}

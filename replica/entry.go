@@ -33,8 +33,11 @@ import (
 
 const entryVersion = 1
 
+// firstRaising is the first store format that is also the version of the entry that raises the store to it.
+const firstRaising = 8
+
 func knownVersion(v byte) bool {
-	return v == entryVersion || v >= storeformat.V8 && v <= storeformat.Current
+	return v == entryVersion || v >= firstRaising && v <= storeformat.Current
 }
 
 const (
@@ -72,7 +75,7 @@ func (b *batch) empty() bool { return b.count == 0 }
 
 // Set, Delete and DeleteRange make batch an engine.RowWriter.
 func (b *batch) Set(key, value []byte) {
-	if string(key) == storeformat.Row && value[0] >= storeformat.V8 {
+	if string(key) == storeformat.Row && value[0] >= firstRaising {
 		b.version = value[0]
 	}
 	b.row(rowbatch.Set, key)

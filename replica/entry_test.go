@@ -123,7 +123,7 @@ func TestEntryOfNewerVersion(t *testing.T) {
 // Releases up to 0.3.0 stop at an entry whose version is not 1.
 func TestEntryThatRaisesTheFormat(t *testing.T) {
 	var b batch
-	for _, step := range []struct{ format, version byte }{{storeformat.V8, storeformat.V8}, {storeformat.V7, 1}} {
+	for _, step := range []struct{ format, version byte }{{8, 8}, {7, 1}} {
 		b.reset()
 		b.Set([]byte("a"), make([]byte, maxEntry))
 		b.Set([]byte(storeformat.Row), []byte{step.format})

@@ -1,15 +1,41 @@
 package replica
 
-import "github.com/evald/evald/internal/base/storeformat"
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/evald/evald/internal/base/storeformat"
+)
 
 // newestFormat is the newest store format that this program reads.
 const newestFormat uint64 = storeformat.Current
 
 // A formatReport is a follower's newestFormat. It travels in the RejectHint field of heartbeat responses, which the
-// Raft library neither sets nor reads. Releases up to store format 4 leave it 0.
+// Raft library neither sets nor reads.
 type formatReport struct {
 	term, format uint64
 	status       nodeStatus // of the same message
+}
+
+// refusesOutdated reports whether m is the response of a member that cannot read storeformat.Minimum, and must be dropped. Such a member
+// counts as down. So a leader whose quorum depends on it never serves, and never raises the store to a format that would stop it.
+func (c *core) refusesOutdated(m *raftpb.Message) bool {
+	from := m.GetFrom()
+	switch m.GetType() {
+	case raftpb.MsgAppResp:
+		term, found := c.outdated[from]
+		return found && term == m.GetTerm()
+	case raftpb.MsgHeartbeatResp:
+		if m.GetRejectHint() >= storeformat.Minimum {
+			delete(c.outdated, from)
+			return false
+		}
+		if c.outdated[from] != m.GetTerm() {
+			c.say("refused %s, which does not read store format %d: %s", c.name(from), storeformat.Minimum, storeformat.UpgradeAdvice)
+		}
+		c.outdated[from] = m.GetTerm()
+		return true
+	}
+	return false
 }
 
 // commonFormat returns the newest store format that all members read, learners included. It is 0 while one of them is

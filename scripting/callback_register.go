@@ -62,7 +62,7 @@ func (cs *callbacks) register(d luaarg.Declaration, kind trigger.Kind) int {
 		d.Require(d.Has("prefix"), "prefix is required; '' matches every key")
 		cb.readChanges(d)
 	}
-	lib.callbacks, lib.extended = append(lib.callbacks, cb), lib.extended || cb.Schedule.Extended
+	lib.callbacks = append(lib.callbacks, cb)
 	if kind == trigger.Timer {
 		return d.Call.Return1(cs.timerHandle(cb))
 	}

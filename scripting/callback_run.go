@@ -162,9 +162,9 @@ func (cs *callbacks) timerHandle(cb *callback) lua.Value {
 }
 
 // database returns the database that the running script has selected, or raises an error if the timer does not serve it.
-func (t *timer) database(c *lua.Call, set bool) int {
+func (t *timer) database(c *lua.Call) int {
 	db := t.run.ctx.DB.Index()
-	if err := t.opt.Triggers.CheckTimer(t.reg, db, set); err != nil {
+	if err := t.reg.CheckTimer(db); err != nil {
 		t.throw(c, err.Error())
 	}
 	return db
@@ -185,7 +185,7 @@ func (t *timer) schedule(c *lua.Call, base int64) int {
 			c.ArgError(i, "the arguments of a timer exceed 64 KB")
 		}
 	}
-	t.opt.Triggers.SetTimer(t.reg, t.database(c, true), key, due, u.argv[2:])
+	t.opt.Triggers.SetTimer(t.reg, t.database(c), key, due, u.argv[2:])
 	if u.explain {
 		u.argv = slices.Insert(u.argv, 2, []byte(lua.FormatNumber(float64(due))))
 	}
@@ -196,7 +196,7 @@ func (t *timer) schedule(c *lua.Call, base int64) int {
 func (t *timer) cancel(c *lua.Call) int {
 	key := c.CheckBytes(1)
 	t.checkKey(c, &t.callbacks.removal, t.remove, key)
-	found := t.opt.Triggers.CancelTimer(t.reg, t.database(c, false), key)
+	found := t.opt.Triggers.CancelTimer(t.reg, t.database(c), key)
 	t.wrote(c)
 	return c.Return1(lua.Bool(found))
 }
@@ -204,7 +204,7 @@ func (t *timer) cancel(c *lua.Call) int {
 func (t *timer) due(c *lua.Call) int {
 	key := c.CheckBytes(1)
 	t.checkKey(c, &t.callbacks.read, nil, key)
-	if at, ok := t.opt.Triggers.TimerDue(t.reg, t.database(c, false), key); ok {
+	if at, ok := t.opt.Triggers.TimerDue(t.reg, t.database(c), key); ok {
 		return c.Return1(lua.Number(float64(at)))
 	}
 	return c.Return1(lua.Bool(false))

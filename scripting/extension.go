@@ -159,9 +159,6 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 			"merge needs a command that has no keys, has the flag 'no-writes', and does not block")
 		cmd.spec.Placement = command.OnAllShards
 	}
-	lib.module.Extended = lib.module.Extended || cmd.signature.Extended || !cmd.merge.IsNil() ||
-		cmd.spec.Replication == command.Verbatim
-	lib.module.NeedsV8 = lib.module.NeedsV8 || cmd.fifo || cmd.signature.HasType(signature.WriteKey) || cmd.signature.HasType(signature.Double)
 	d.Require(lib.addCommand(cmd), cmd.name+" already exists in the library")
 	return 0
 }

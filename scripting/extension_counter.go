@@ -26,7 +26,7 @@ func (ms *modules) declareCounter(c *lua.Call, lib *library) int {
 	d.Require(signature.IsName(id.name), "name must be a letter followed by letters, digits, '_' and '-'")
 	d.Require(lib.Claim("counter "+id.name), id.name+" already exists")
 	d.Require(len(lib.counters) < maxCounters, "a library has at most "+strconv.Itoa(maxCounters)+" counters")
-	lib.counters, lib.module.NeedsV8 = append(lib.counters, id), true
+	lib.counters = append(lib.counters, id)
 	return c.Return1(c.NewFunction(id.name, func(c *lua.Call) int {
 		n := 1.0
 		if !c.Arg(1).IsNil() {

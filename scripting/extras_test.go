@@ -124,34 +124,3 @@ func TestStandardLibraryAtTopLevel(t *testing.T) {
 		t.Errorf("%q, %q", got, reply)
 	}
 }
-
-func TestCopyCallbackWaitsForTheUpgrade(t *testing.T) {
-	w := newWorld(t)
-	w.ks.KeepOlderFormat = true
-	for option, refused := range map[string]bool{"copy = f": true, "": false} {
-		got := w.do("FUNCTION", "LOAD", "REPLACE", `#!lua name=a
-			local module, f = redis.register_module{name = 'a'}, function() end
-			module.command{syntax = 'A.RUN', callback = f}
-			module.type{name = 'ninechars', rdb = {load = f, save = f, `+option+"}}")
-		if strings.Contains(got, "needs store format") != refused || !refused && got[0] == '-' {
-			t.Errorf("with %q: %q", option, got)
-		}
-	}
-}
-
-func TestExtendedLibraryWaitsForTheUpgrade(t *testing.T) {
-	w := newWorld(t)
-	w.ks.KeepOlderFormat = true
-	for code, refused := range map[string]bool{
-		"local x = redis.lua.math": true, "local x = redis.date": true, "local x = redis.int64": true,
-		"redis.register_cron{name = 'c', schedule = '0 0 * * *', timezone = 'Asia/Tokyo', callback = function() end}": true,
-		"redis.register_cron{name = 'c', schedule = '0 0 * * 7', callback = function() end}":                          true,
-		"redis.register_cron{name = 'c', schedule = '0 0 * * SUN', callback = function() end}":                        false,
-		"local x = {date = 'lua'}": false,
-	} {
-		got := w.do("FUNCTION", "LOAD", "REPLACE", "#!lua name=a\n"+code+" redis.register_function('f', function() end)")
-		if strings.Contains(got, "needs store format 7") != refused || !refused && got[0] == '-' {
-			t.Errorf("%s: %q", code, got)
-		}
-	}
-}

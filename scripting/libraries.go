@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine"
 )
 
 // libraries are all loaded libraries, their indexes and their versions.
@@ -240,15 +239,6 @@ func (ld *loader) editDurably(change func() (changed []string, err error)) error
 	defer func() { ld.inCommand = false }()
 	return ld.edit(func() error {
 		changed, err := change()
-		for _, name := range changed {
-			switch lib := ld.libs.byName[name]; { // an older node could not load it
-			case err != nil || lib == nil:
-			case lib.extended && (!ld.libs.modules[lib] || lib.module.Format() < engine.ChunkedFormat):
-				err = ld.opt.KS.RequireFormat(engine.ChunkedFormat)
-			case ld.libs.modules[lib]:
-				err = ld.opt.KS.RequireFormat(lib.module.Format())
-			}
-		}
 		if err == nil && ld.opt.Triggers != nil {
 			err = ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded)
 		}

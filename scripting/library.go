@@ -32,7 +32,6 @@ type library struct {
 	module    *module.Module  // nil: it is none
 	counters  []counterName   // of the module
 	exports   lua.Value       // what redis.require returns; nil: nothing
-	extended  bool            // evald 0.2 could not load it
 	zones     map[string]bool // the time zones that its top level has looked up
 	locals    []local         // of its top level, only in a replay
 	needs     []string        // names of the libraries that it required, missing ones too

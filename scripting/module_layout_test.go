@@ -70,15 +70,6 @@ func TestDroppedTypes(t *testing.T) {
 	deploy(renamed, "$1", "")
 }
 
-func TestMixedClusterDeploysLayouts(t *testing.T) {
-	w := newWorld(t)
-	w.ks.KeepOlderFormat = true
-	w.deployType("fields = {'a', 'b'}", "")
-	w.expectReplies("A.SET k 5", ":5")
-	w.deployType("fields = {'b', 'a'}", "would misread")
-	w.deployType("version = 2, fields = {'a'}, upgrade = function() end", "")
-}
-
 func TestBackgroundConversion(t *testing.T) {
 	w := newWorld(t)
 	w.deployType("fields = {'a'}", "")

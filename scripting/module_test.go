@@ -75,15 +75,6 @@ func BenchmarkBundleModule(b *testing.B) {
 	}
 }
 
-func TestModulesWaitForTheUpgrade(t *testing.T) {
-	w := newWorld(t)
-	w.ctx.KS.KeepFormat = true
-	got := w.do("FUNCTION", "LOAD", "#!lua name=m\nredis.register_module{}.command{syntax = 'M.A', callback = function() end}")
-	if !strings.Contains(got, "upgrade every cluster node") || len(w.r.libs.byName) != 0 {
-		t.Error(got)
-	}
-}
-
 // Tools list the commands without a server.
 func TestNilRuntimeDeclaresCommands(t *testing.T) {
 	var none *Runtime

@@ -15,7 +15,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/lua/luasource"
 )
 
@@ -265,9 +264,6 @@ func (r *Runtime) scriptDeploy(c *command.Ctx) error {
 	}
 	if c.Env.RefuseWrites != nil {
 		return c.Env.RefuseWrites
-	}
-	if err := c.KS.RequireFormat(storeformat.V9); err != nil {
-		return err
 	}
 	c.Reply.Array(len(pairs))
 	for i, s := range compiled {

@@ -25,9 +25,6 @@ func (ld *loader) openLoading() {
 		if !slices.Contains([]string{"int64", "date", "crypto", "base64", "lua"}, name) {
 			return lua.Nil
 		}
-		if ld.loading != nil {
-			ld.loading.extended = true
-		}
 		return s.Global("redis").Table().GetStr(name)
 	})
 	ld.loadEnv = s.NewProtected(func(t *lua.Table) {

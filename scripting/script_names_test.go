@@ -58,8 +58,6 @@ func TestDeployIsAtomic(t *testing.T) {
 	}
 	w.wantIn("wrong number", "script", "deploy", "a", "return 1", "b")
 	w.wantIn("*0\r\n", "script", "list")
-	w.ks.MaxFormat = 8
-	w.wantIn("needs store format 9", "script", "deploy", "a", "return 1")
 }
 
 // A follower may get the name before the script.

@@ -225,9 +225,10 @@ func (vm *interpreter) tapeModuleValue(c *lua.Call, db *engine.DB, key []byte, t
 	}
 	stored := typ
 	stored.Version = in.Version
-	if !stored.Valid() || m.Create(stored) != nil {
+	if !stored.Valid() {
 		vm.state.Stop(errTapeInvalid)
 	}
+	m.Create(stored)
 	for id, b := range in.Buffers {
 		m.Set(id, []byte(b))
 	}
@@ -261,11 +262,14 @@ func restoreMap(m *engine.ModuleValue, id uint32, entries []rawText) (ok bool) {
 	for ; len(entries) >= 2 && len(entries[0]) <= engine.MaxMapKey; entries = entries[2:] {
 		if id == 0 {
 			terms = append(terms, []byte(entries[0]))
-		} else if _, err := m.Map(id).Set([]byte(entries[0]), []byte(entries[1])); err != nil {
-			return false
+		} else {
+			m.Map(id).Set([]byte(entries[0]), []byte(entries[1]))
 		}
 	}
-	return len(entries) == 0 && (id != 0 || m.SetTerms(terms) == nil)
+	if len(entries) == 0 && id == 0 {
+		m.SetTerms(terms)
+	}
+	return len(entries) == 0
 }
 
 // tapeRequire notes a library that the run asks for.

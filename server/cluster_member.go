@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/sharding"
@@ -90,7 +91,7 @@ func (s *Server) setLeads(leads bool) {
 // viewChanged is called when the view has changed, or this node has begun or ceased to lead.
 func (s *Server) viewChanged() {
 	m, leader := &s.member, s.member.view.Leader
-	s.ks.KeepFormat, s.ks.MaxFormat = m.view.Format < engine.NewestFormat, byte(m.view.Format)
+	s.ks.MaxFormat = max(byte(m.view.Format), storeformat.Minimum)
 	m.redirectRelays(m.view.Node(m.lastLeader))
 	if leader != 0 && leader != m.lastLeader {
 		m.lastLeader, m.leaderSeen = leader, s.clock.Uptime

@@ -6,7 +6,6 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/server/internal/topology"
 )
 
@@ -29,11 +28,6 @@ func (cc *clusterCommands) meet(x *command.Ctx) error {
 	store, ok := cc.member.store.(meetStore)
 	if !ok || !cc.member.leads {
 		return cc.change(x, cluster.Change{Add: n})
-	}
-	if n.PeerPort != 0 { // an older release, in any shard, would dial the default
-		if err := cc.ks.RequireFormat(storeformat.V8); err != nil {
-			return err
-		}
 	}
 	return cc.waits.laterOK(x, func(done func(error)) { store.Meet(n, done) })
 }

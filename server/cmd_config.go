@@ -10,7 +10,6 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/internal/feature/live"
@@ -118,23 +117,11 @@ type change struct {
 	old, next string
 }
 
-// needsFormat8 reports whether a node of release 0.3.0 would refuse the new value, and keep its old one.
-func (c change) needsFormat8() bool {
-	return c.Name == "maxmemory-policy" && strings.HasSuffix(c.Value.String(), "-lrm") ||
-		c.Name == "notify-keyspace-events" && strings.ContainsAny(c.next, "ocSTIV")
-}
-
 // set sets all parameters or none.
 func (cc *configCommands) set(x *command.Ctx) error {
 	changes, err := cc.assign(x)
 	if err != nil {
 		return err
-	}
-	if slices.ContainsFunc(changes, func(c change) bool { return cc.member.replicates(c.Parameter) && c.needsFormat8() }) {
-		if err := cc.ks.RequireFormat(storeformat.V8); err != nil {
-			restore(changes)
-			return err
-		}
 	}
 	user, certificates := cc.acl.DefaultUser.Clone(), cc.tls.active.Loaded()
 	for i, c := range changes {

@@ -262,11 +262,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		durable = 1
 	}
 	fmt.Fprintf(b, "durable:%d\r\n", durable)
-	paged := 0
-	if s.ks.Paged() {
-		paged = 1
-	}
-	info.Fields(b, "paged_strings", paged)
+	info.Fields(b, "paged_strings", 1)
 	s.quarantine.info(b)
 	s.archive.info(b)
 	if s.store != nil {

@@ -66,25 +66,9 @@ func TestLRMCountsOnlyChanges(t *testing.T) {
 	w.until("0", "DBSIZE")
 }
 
-func TestNewerValuesNeedAnUpgradedCluster(t *testing.T) {
-	c := newFakeCluster(t, 2, nil)
-	c.change(func() { c.format = storeformat.V7 })
-	w := c.dial(0)
-	w.until("OK", "SET k v")
-	for _, line := range []string{"CONFIG SET maxmemory-policy ALLKEYS-LRM", "CONFIG SET notify-keyspace-events hS"} {
-		if got := w.do(line); !strings.Contains(got, "needs store format 8") {
-			t.Errorf("%s with a member of 0.3.0: %s", line, got)
-		}
-	}
-	w.expect("CONFIG GET maxmemory-policy", `["maxmemory-policy" "noeviction"]`)
-	c.change(func() { c.format = storeformat.V8 })
-	w.until("OK", "CONFIG SET maxmemory-policy allkeys-lrm")
-}
-
 func TestSubkeyEventsAfterRollbackAndExpiry(t *testing.T) {
 	c := newFakeCluster(t, 1, nil)
 	w, events := c.dial(0), c.dial(0)
-	c.change(func() { c.format = storeformat.V8 })
 	w.until("OK", "SET k v")
 	w.until("OK", "CONFIG SET notify-keyspace-events hS")
 	events.do("SUBSCRIBE __subkeyspace@0__:h")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/datatype/jsondoc"
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting"
@@ -79,16 +78,6 @@ func redisTimeSeries(r *scripting.Runtime) command.Module {
 	for _, name := range strings.Fields(`retention_policy duplicate_policy compaction_policy chunk_size_bytes encoding
 		ignore_max_time_diff ignore_max_val_diff num_threads`) {
 		m.Arguments[name] = "ts-" + strings.ReplaceAll(name, "_", "-")
-	}
-	rule := &m.Commands[slices.IndexFunc(m.Commands, func(s command.Spec) bool { return s.Name == "ts.createrule" })]
-	create := rule.Do
-	rule.Do = func(x *command.Ctx) error {
-		if len(x.Args) > 4 && (x.Is(4, "countnan") || x.Is(4, "countall")) { // 0.3.0 would compute a variance
-			if err := x.KS.RequireFormat(storeformat.V8); err != nil {
-				return err
-			}
-		}
-		return create(x)
 	}
 	return m
 }

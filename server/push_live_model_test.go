@@ -392,7 +392,6 @@ func TestLiveModel(t *testing.T) {
 	testtier.Slow(t)
 	forLiveSeeds(t, func(t *testing.T, seed int) {
 		c, leader := newFakeCluster(t, 3, func(o *Options) { o.Config["live-min-interval"] = "1" }), 0
-		c.change(func() { c.format = engine.ChunkedFormat })
 		m := newLiveModel(t, seed, []string{c.nodes[0].options.Addr, c.nodes[1].options.Addr, c.nodes[2].options.Addr})
 		failover := func() {
 			leader = (leader + 1 + m.rng.IntN(2)) % 3

@@ -72,7 +72,6 @@ type inCluster struct {
 // clusterTarget connects to one node of a cluster, which node 0 leads.
 func clusterTarget(t *testing.T, node int) inCluster {
 	c := newFakeCluster(t, 3, likeRedis)
-	c.change(func() { c.format = engine.NewestFormat })
 	for i := range c.nodes {
 		w := c.dial(i)
 		w.until("0", "DBSIZE")

@@ -119,10 +119,3 @@ func TestCallIDOfMessage(t *testing.T) {
 	newWire(t, s.Dial()).do("SUBSCRIBE news")
 	newWire(t, s.Dial()).steps(loadCallIDs + "; FCALL say@a 0; FCALL say@a 0 -> 1; INFO commandstats -> publish:calls=1,")
 }
-
-// The members of a fake cluster announce no store format.
-func TestCallIDNeedsNewestFormat(t *testing.T) {
-	c := newFakeCluster(t, 2, nil)
-	c.elect(0)
-	c.dial(1).steps(loadCallIDs + "; FCALL inc@a 1 n -> NOCALLID call ids need store format 6; FCALL inc 1 n -> 1")
-}

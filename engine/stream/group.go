@@ -252,7 +252,7 @@ func (g *Group) detach(p Pending) {
 // ReleasedCount returns how many pending entries have no consumer.
 func (g *Group) ReleasedCount() int { return g.released }
 
-// HasReleased reports whether a group has a pending entry without a consumer. Its row needs store format 6.
+// HasReleased reports whether a group has a pending entry without a consumer.
 func (s *Stream) HasReleased() bool {
 	return slices.ContainsFunc(s.groups, func(g *Group) bool { return g.released > 0 })
 }

@@ -74,7 +74,7 @@ func (t *producers) memory() int64 {
 	return t.bytes + int64(len(t.byName))*producerBytes
 }
 
-// Idempotent reports whether the stream has the rows of producers, which need store format 8.
+// Idempotent reports whether the stream has the rows of producers.
 func (s *Stream) Idempotent() bool { return s.idmp != nil && s.idmp.Duration != 0 }
 
 // Idempotence returns the settings and counters.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -49,5 +50,14 @@ func TestBackupsOfShards(t *testing.T) {
 		}
 		_, err := proctest.Do(s.Addr(1, 0), "FUNCTION", "FLUSH")
 		check(t, err)
+
+		writeNewRows(s.DialShard(t, 1, 0))
+		s.Nodes[0].Signal(syscall.SIGTERM)
+		<-s.Nodes[0].Done
+		s.Start(t, 0)
+		s.AwaitWhole(t)
+		c := s.DialShard(t, 1, 0)
+		c.Want("kept", "GET a")
+		wantNewRows(c)
 	}
 }

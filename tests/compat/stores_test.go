@@ -89,6 +89,9 @@ func TestStores(t *testing.T) {
 			}
 			run(t, ".", bin, "check", dir)
 			p, c := f.open(t, bin, dir, time.Hour)
+			c.Do("SELECT 9") // the recorded reads count the keys of database 0
+			writeNewRows(c)
+			c.Do("SELECT 0")
 			c.Do("SET upgraded yes")
 			p.Kill()
 			_, c = f.open(t, bin, dir, 2*time.Hour)
@@ -96,6 +99,8 @@ func TestStores(t *testing.T) {
 				t.Error("a write after the upgrade is lost")
 			}
 			compare(t, want, play(c, recordedScenarios(want)[0], unchanged))
+			c.Do("SELECT 9")
+			wantNewRows(c)
 		})
 	}
 }

@@ -4,8 +4,6 @@
 // the store format, so none may change or be used again.
 package namedrow
 
-import "github.com/evald/evald/internal/base/storeformat"
-
 // The prefixes.
 const (
 	Catalog    = 'C'
@@ -68,17 +66,6 @@ func Of(name string) Kind {
 		}
 	}
 	return Kind{}
-}
-
-// Format returns the store format that a shared row needs, if that is later than the format of shards. Otherwise it returns 0.
-func Format(name string) byte {
-	switch name[0] {
-	case TimeZones:
-		return storeformat.V8
-	case ScriptName:
-		return storeformat.V9
-	}
-	return 0
 }
 
 // A Lister is the source of a kind that is not PerShard.

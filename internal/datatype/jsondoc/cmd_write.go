@@ -90,9 +90,7 @@ func (c *call) put(i int, mode putMode) (done bool, err error) {
 		if mode.merge {
 			v = v.withoutNulls(e.pacer)
 		}
-		if err := e.setRoot(v); err != nil {
-			return false, err
-		}
+		e.setRoot(v)
 		c.Notify(engine.EventModule, c.Spec.Name, c.key)
 	case !mode.merge:
 		c.apply(true, func(_ int, old Value) Value { return e.replace(old, v) })

@@ -99,15 +99,6 @@ func TestLimits(t *testing.T) {
 	w.want(string(errWork), "JSON.GET", "s", `$[?@=~"a{999}"]`)
 }
 
-func TestNeedsTheNewestFormat(t *testing.T) {
-	w := newWorld(t)
-	w.KS.KeepFormat = true
-	for _, name := range []string{"JSON.SET", "JSON.MSET", "JSON.MERGE"} {
-		w.want("needs store format 6", name, "k", "$", "1")
-	}
-	w.want(":0", "DBSIZE")
-}
-
 func repeated(n int, format string) string {
 	parts := make([]string, n)
 	for i := range parts {

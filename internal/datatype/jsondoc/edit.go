@@ -112,15 +112,12 @@ func (e *editor) fitEntries(kind Kind, entries []byte) []byte {
 }
 
 // setRoot replaces the whole document, or creates it, and keeps the expiry. v must be flat.
-func (e *editor) setRoot(v Value) error {
+func (e *editor) setRoot(v Value) {
 	if !e.m.Exists() || len(v.b) > maxRoot || len(e.m.Buffer(counterBuffer)) > 0 {
-		if err := e.m.Create(moduleType()); err != nil {
-			return err
-		}
+		e.m.Create(moduleType())
 	}
 	e.arena = e.arena[:0]
 	e.writeRoot(v)
-	return nil
 }
 
 func (e *editor) writeRoot(v Value) { e.m.Set(rootBuffer, e.encode(Value{}, e.fit(v, maxRoot))) }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/internal/base/searchsetting"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 const maxSearchResults, maxAggregateResults = "MAXSEARCHRESULTS", "MAXAGGREGATERESULTS"
@@ -98,9 +97,6 @@ func (c *call) configSet() {
 	}
 	s := settingNamed(c.keyword("SET"))
 	n := c.integer(s.Name, s.Min, s.Max)
-	if s.Name == maxSearchResults || s.Name == maxAggregateResults { // an older leader would ignore them
-		check(c.x.KS.RequireFormat(storeformat.V8))
-	}
 	c.store(settingRow, s.Name, strconv.Itoa(n))
 }
 

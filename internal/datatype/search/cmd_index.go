@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -81,14 +80,7 @@ func (c *call) store(kind, name, value string) {
 		if c.cat.distributed() && row.index.slot() == AllSlots {
 			check(ErrUntagged)
 		}
-		if row.index.needsV8 {
-			check(c.x.KS.RequireFormat(storeformat.V8))
-		}
-		if row.index.filter != nil {
-			check(c.x.KS.RequireFormat(filterFormat))
-		}
 	}
-	check(c.x.KS.RequireNewestFormat())
 	c.cat.change(kind+name, row)
 }
 

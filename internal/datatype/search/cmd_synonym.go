@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // counted encodes a part of a row's name that more parts follow.
@@ -31,7 +29,6 @@ func (c *call) synonymUpdate() {
 		}
 	}
 	c.reserve(2 * len(added))
-	check(c.x.KS.RequireFormat(storeformat.V8))
 	for _, word := range added {
 		c.store(c.ix.memberRows()+counted(group), word, "")
 		c.store(c.ix.groupRows()+counted(word), group, word)

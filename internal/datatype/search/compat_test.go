@@ -106,9 +106,6 @@ func TestExpressionValues(t *testing.T) {
 
 func TestIndexFilter(t *testing.T) {
 	w := newWorld(t)
-	w.ks.KeepOlderFormat = true
-	w.play("FT.CREATE i FILTER @age>16 SCHEMA age NUMERIC -> !store format 7\nFT._LIST -> []")
-	w.ks.KeepOlderFormat = false
 	w.play(`HSET a years 9 state new
 		HSET b years 17 state new
 		HSET c years 100 state deleted

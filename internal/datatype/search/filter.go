@@ -8,11 +8,9 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine"
 )
 
 const (
-	filterFormat = engine.ChunkedFormat // the first store format whose readers know FILTER
 	// A filter cannot yield, so its work on one key is limited instead.
 	maxFilterWork = 64 << 20 // bytes read or built
 )

@@ -36,7 +36,6 @@ type schema struct {
 	ownStopwords bool
 	noHighlight  bool
 	skipsScan    bool         // the user wanted to leave out the keys that existed, but it covers them
-	needsV8      bool         // release 0.3.0 cannot parse it
 	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field
 }
@@ -120,7 +119,7 @@ func (s *schema) parseOptions(a *args) {
 		case "NOHL":
 			s.noHighlight = true
 		case "SKIPINITIALSCAN":
-			s.skipsScan, s.needsV8 = true, true
+			s.skipsScan = true
 		case "MAXTEXTFIELDS": // it always holds
 		default:
 			unsupported("index option", option)
@@ -153,7 +152,6 @@ func (s *schema) parseField(a *args) {
 		unsupported("coordinate system", "SPHERICAL")
 	case f.kind == vectorField:
 		f.vector = parseVectorSpace(a)
-		s.needsV8 = s.needsV8 || f.vector.algorithm == vamana
 	case f.kind == tagField && !s.json:
 		f.separator = ","
 	}

@@ -92,10 +92,6 @@ func TestLimits(t *testing.T) {
 
 func TestStoredDefinitions(t *testing.T) {
 	w := newWorld(t)
-	w.ks.KeepFormat = true
-	w.play(`FT.CREATE i SCHEMA a TAG -> !store format 6
-		FT.DICTADD d a -> !store format 6
-		FT.CONFIG SET TIMEOUT 1 -> !store format 6`)
 	w.cat.SetRow([]byte(indexRow+"i"), []byte("SCHEMA a FUTURE"))
 	w.play("HSET k a 1\nFT.SEARCH i * -> !FUTURE\nFT.DROPINDEX i\nFT._LIST -> []")
 }

@@ -27,7 +27,7 @@ func newLab(seed uint64, o reserved.VectorOptions) *lab {
 	l.ks, l.indexes.open = engine.New(engine.Options{Random: l.rng.Uint64}), map[*Index]struct{}{}
 	l.ks.BeginTurn(1)
 	l.ks.Begin(false)
-	_ = l.value().Create(engine.ModuleType{Name: "lab", PageSize: 64})
+	l.value().Create(engine.ModuleType{Name: "lab", PageSize: 64})
 	_, _ = l.set().Entries.Set(reserved.AppendOptionsKey(nil, 1), o.Encode())
 	return l
 }

@@ -33,10 +33,9 @@ const (
 	errNoReply  command.Error = "CALLID this call has already run, but its reply was too large to keep"
 
 	// NOCALLID means that the call did not run, and could without its id.
-	errFull   command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
-	errDisk   command.Error = "NOCALLID the disk has no room for call ids"
-	errFormat command.Error = "NOCALLID call ids need store format 6: upgrade every cluster node"
-	errState  command.Error = "NOCALLID call ids are not available on a replica or in the debugger"
+	errFull  command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
+	errDisk  command.Error = "NOCALLID the disk has no room for call ids"
+	errState command.Error = "NOCALLID call ids are not available on a replica or in the debugger"
 )
 
 // Table holds the ids of one server.
@@ -197,9 +196,6 @@ func (t *Table) admit(env *command.Env, user string, memory int64) error {
 	}
 	if !t.hasRoom(user, memory) {
 		return errFull
-	}
-	if t.KS.RequireNewestFormat() != nil {
-		return errFormat
 	}
 	return nil
 }

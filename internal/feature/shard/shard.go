@@ -2,8 +2,8 @@
 package shard
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"time"
 
@@ -20,7 +20,7 @@ type Shard struct {
 	Nodes  []cluster.Node
 	Epoch  uint64 // of two shards that claim a slot, the one with the higher epoch has it
 	Slots  slots.Set
-	// Format is the newest store format that all its nodes read. It is 0 if that is not known, as under a leader of 0.3.0.
+	// Format is the newest store format that all its nodes read. It is 0 if that is not known.
 	Format byte `json:",omitempty"`
 	// Removed is set for a shard that has left for good. In a Topology it has no nodes, and its number is not used again.
 	Removed bool `json:",omitempty"`
@@ -50,13 +50,23 @@ func (s *Shard) Entrance() *cluster.Node {
 	return leader
 }
 
-// CommonFormat returns the newest store format that the shards read, leaving out the one with the number except. A shard whose format is
-// not known counts as one of 0.3.0, the last release that did not announce it.
+// CheckFormat returns an error if the shard has announced a format below storeformat.Minimum. A group of 0.7.0 does so too, until its
+// leader has seen all members up, because one of them may still run an older release.
+func (s *Shard) CheckFormat() error {
+	if s.Term == 0 || s.Removed || s.Format >= storeformat.Minimum {
+		return nil
+	}
+	return fmt.Errorf("shard %d does not read store format %d, or has a member that is down and may not: %s",
+		s.Number, storeformat.Minimum, storeformat.UpgradeAdvice)
+}
+
+// CommonFormat returns the newest store format that the shards read, leaving out the one with the number except. It is at least
+// storeformat.Minimum, because a shard that announces less gets no rows.
 func CommonFormat(shards []Shard, except int) byte {
 	format := byte(storeformat.Current)
 	for i := range shards {
 		if s := &shards[i]; s.Number != except && !s.Removed {
-			format = min(format, cmp.Or(s.Format, storeformat.V7))
+			format = min(format, max(s.Format, storeformat.Minimum))
 		}
 	}
 	return format
@@ -85,6 +95,9 @@ type Network interface {
 
 // BulkService is the service whose connections do not share a socket with the others: that of slot moves.
 const BulkService = "move"
+
+// CatalogService is the service from which the other shards get shard 0's catalog.
+const CatalogService = "catalog"
 
 // Timeout extends a timeout that suits a local network by ten round trips.
 // That covers an exchange, a commit at the other shard, and lost packets.

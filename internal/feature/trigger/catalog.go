@@ -12,7 +12,6 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // rowPrefix begins the row of a library that has an owner. Its name follows, and the value is a libraryRow in JSON.
@@ -122,9 +121,6 @@ func (d *Dispatcher) Deploy(libraries []string, loaded string) error {
 		}
 		row := &libraryRow{Owner: old.Owner}
 		if d.code.RunsAsOwner(library) {
-			if err := d.ks.RequireFormat(storeformat.V9); err != nil {
-				return err
-			}
 			row.Functions, row.Granted, rows[i] = true, old.Granted || library == loaded, row
 		}
 		for _, r := range d.code.Registrations(library) {
@@ -137,9 +133,6 @@ func (d *Dispatcher) Deploy(libraries []string, loaded string) error {
 			row.Entries = append(row.Entries, entryRow{r.Kind, r.Name, r.DB, []byte(r.Prefix), paused[r.Name]})
 			rows[i] = row
 		}
-	}
-	if err := d.ks.RequireNewestFormat(); err != nil {
-		return err
 	}
 	for i, library := range libraries {
 		d.store(library, rows[i])

@@ -10,7 +10,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // The classes of queues.
@@ -105,15 +104,11 @@ func (d *Dispatcher) put(q *engine.Queue, j job) {
 	q.Put(engine.Record{Key: j.key, Value: b, Time: at})
 }
 
-// CheckTimer returns an error unless a timer may be used in a database. To set one, the caller must say so.
-func (d *Dispatcher) CheckTimer(r *Registration, db int, set bool) error {
-	switch {
-	case db == r.DB:
-	case !r.AnyDB:
+// CheckTimer returns an error unless a timer may be used in a database.
+func (r *Registration) CheckTimer(db int) error {
+	if db != r.DB && !r.AnyDB {
 		return command.Error(fmt.Sprintf("ERR the timer %s is registered for database %d, and cannot be used in database %d",
 			r.Name, r.DB, db))
-	case set:
-		return d.ks.RequireFormat(storeformat.V8) // an older leader would make the job a dead letter
 	}
 	return nil
 }

@@ -18,8 +18,7 @@ import (
 
 // A Schedule gives the times of a cron job, in unix ms.
 type Schedule struct {
-	Text     string // identifies it, with its time zone
-	Extended bool   // evald 0.2 refuses it
+	Text string // identifies it, with its time zone
 
 	every   int64
 	fields  *cron.SpecSchedule // a bit for each value; only the parser of that package is used
@@ -60,12 +59,11 @@ func ParseSchedule(text string) (s Schedule, err error) {
 	if len(others) == 0 {
 		fields[2] = "1" // the parser needs one
 	}
-	plain := strings.Join(fields, " ")
-	parsed, err := cron.ParseStandard(plain)
+	parsed, err := cron.ParseStandard(strings.Join(fields, " "))
 	if err != nil {
 		return s, err
 	}
-	s.fields, s.Extended = parsed.(*cron.SpecSchedule), plain != s.Text
+	s.fields = parsed.(*cron.SpecSchedule)
 	if len(others) == 0 {
 		s.fields.Dom = 0
 	}
@@ -110,7 +108,7 @@ func (s Schedule) In(zone *time.Location) Schedule {
 	if zone != time.UTC {
 		s.Text += " " + zone.String()
 	}
-	s.zone, s.Extended = zone, true
+	s.zone = zone
 	return s
 }
 

@@ -98,7 +98,7 @@ func TestScheduleKeepsItsTimes(t *testing.T) {
 		}
 		now := random.Int64N(4e12)
 		want := old.Next(time.UnixMilli(now).UTC())
-		if s, err := ParseSchedule(text); err != nil && !want.IsZero() || err == nil && (s.Extended || s.after(now) != want.UnixMilli()) {
+		if s, err := ParseSchedule(text); err != nil && !want.IsZero() || err == nil && s.after(now) != want.UnixMilli() {
 			t.Fatalf("%s after %d: %v, want %v", text, now, err, want)
 		}
 	}
@@ -117,7 +117,7 @@ func TestScheduleSyntax(t *testing.T) {
 		}
 		want, _ := ParseSchedule(same)
 		for at, i := int64(1.8e12), 0; err == nil && i < 10; at, i = s.after(at), i+1 {
-			if !s.Extended || s.after(at) != want.after(at) {
+			if s.after(at) != want.after(at) {
 				t.Fatalf("%s differs from %s after %d", text, same, at)
 			}
 		}

@@ -43,14 +43,6 @@ func oneTrigger() fakeCode {
 	return fakeCode{"lib": {{Kind: Trigger, Name: "t", Prefix: "k", Call: func(e *Event) error { e.New.Text(); return nil }}}}
 }
 
-func TestDeployNeedsNewestFormat(t *testing.T) {
-	d, _ := setUp(oneTrigger())
-	d.ks.KeepFormat = true
-	if err := deploy(d); err != engine.ErrOldFormat || d.ks.TurnTouched() {
-		t.Errorf("got %v, rows: %v", err, d.ks.TurnTouched())
-	}
-}
-
 func TestQuarantineFailsClosed(t *testing.T) {
 	before, _ := setUp(oneTrigger())
 	if err := deploy(before); err != nil {

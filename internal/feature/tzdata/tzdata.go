@@ -11,7 +11,6 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // row is the name of the only row. Its value is a packed calendar.Database.
@@ -123,9 +122,6 @@ func (s *Store) load(c *command.Ctx) error {
 		if _, err := db.Zone(name); err != nil {
 			return command.Error(fmt.Sprintf("ERR time zone data %s lacks the zone %q, which %s has", db.Version(), name, active.Version()))
 		}
-	}
-	if err := c.KS.RequireFormat(storeformat.V8); err != nil {
-		return err
 	}
 	return s.replace(c, db)
 }

@@ -33,12 +33,12 @@ func (w *Workload) module(db *engine.DB, key []byte) {
 // changeMaps changes the entries, the terms, the deadline or the vectors of a value that exists.
 func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 	m, err := db.ModuleForUpdate(key, "workload")
-	if err != nil || !m.Exists() || w.KS.RequireFormat(engine.ChunkedFormat) != nil {
+	if err != nil || !m.Exists() {
 		return
 	}
 	if w.rng.IntN(5) == 0 {
 		terms := [][]byte{w.text(), w.text()}[:w.rng.IntN(3)]
-		_ = m.SetTerms(terms)
+		m.SetTerms(terms)
 		for _, term := range terms {
 			found, _ := db.FindByTerms(engine.TermQuery{Type: "workload", All: [][]engine.Term{{{Text: term}}}})
 			if !slices.ContainsFunc(found, func(k []byte) bool { return bytes.Equal(k, key) }) {
@@ -48,8 +48,8 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 		return
 	}
 	if w.rng.IntN(4) == 0 { // an older format refuses these
-		_ = m.SetDeadline(w.rng.Int64N(3) * 1000)
-		_, _ = m.Map(reserved.Map).Set(reserved.AppendVectorKey(nil, 1, w.text()), w.text())
+		m.SetDeadline(w.rng.Int64N(3) * 1000)
+		m.Map(reserved.Map).Set(reserved.AppendVectorKey(nil, 1, w.text()), w.text())
 	}
 	x, model := m.Map(1+w.rng.Uint32N(2)), map[string]string{}
 	x.Walk(x.Len()-1, true, func(k, v []byte) bool {
@@ -68,7 +68,7 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 			delete(model, string(k))
 		} else {
 			v := bytes.Repeat(w.text(), w.rng.IntN(12))
-			added, _ := x.Set(k, v)
+			added := x.Set(k, v)
 			changed, model[string(k)] = added != had, string(v)
 		}
 		if !changed {
@@ -86,8 +86,11 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 func (w *Workload) changeModule(db *engine.DB, key []byte) {
 	t := engine.ModuleType{Name: "workload", PageSize: 64 << w.rng.IntN(2)}
 	m, err := db.ModuleForUpdate(key, t.Name)
-	if err != nil || (!m.Exists() || w.rng.IntN(12) == 0) && m.Create(t) != nil {
+	if err != nil {
 		return
+	}
+	if !m.Exists() || w.rng.IntN(12) == 0 {
+		m.Create(t)
 	}
 	model := map[uint32][]byte{}
 	for id, b := range m.Buffers() {

@@ -160,7 +160,7 @@ func (w *Workload) entryID(data *stream.Stream) stream.ID {
 
 // produce records some entries as messages of idempotent producers. Their times are in the future, so that they do not expire at once.
 func (w *Workload) produce(s *engine.Stream, id stream.ID) {
-	if id.Ms%2 == 0 || w.KS.RequireFormat(engine.ProducersFormat) != nil {
+	if id.Ms%2 == 0 {
 		return
 	}
 	if !s.Data().Idempotent() || id.Seq == 3 {

@@ -29,7 +29,6 @@ func makeStore(t *testing.T, dir string, time int64, own engine.Ownership, keys 
 	store, err := persistence.Open(persistence.Options{Dir: dir, BallastBytes: -1})
 	must(t, err)
 	ks.BeginTurn(time)
-	must(t, ks.RequireNewestFormat())
 	(&editor{ks, rows, store}).commit(func() {
 		for key, value := range keys {
 			ks.DB(19).SetInt([]byte(key), value, engine.NoTTL)

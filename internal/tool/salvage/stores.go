@@ -282,9 +282,6 @@ func (j *Job) rebuild(ctx context.Context, plan *recovery.Plan, s *recovery.Shar
 	}
 	defer func() { err = errors.Join(err, e.store.Sync(), e.store.Close()) }()
 	e.ks.BeginTurn(plan.Time)
-	if err := e.ks.RequireNewestFormat(); err != nil {
-		return 0, err
-	}
 	imports := slices.DeleteFunc(slices.Clone(s.Pieces), func(p recovery.Piece) bool {
 		return len(p.Sources()) == 1 && p.Sources()[0] == s.Base
 	})

@@ -51,9 +51,7 @@ func TestShift(t *testing.T) {
 	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
 	m := engine.NewModuleValue(engine.ModuleType{Name: "recent", Version: 1, PageSize: 64})
 	m.Set(1, []byte("content"))
-	if err := m.SetDeadline(100); err != nil {
-		t.Fatal(err)
-	}
+	m.SetDeadline(100)
 	ks.Begin(false)
 	ks.DB(0).SetModule([]byte("k"), m)
 	payload, _ := ks.DB(0).Dump([]byte("k"))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
@@ -21,19 +20,6 @@ type Module struct {
 	Version        int
 	Types          []*Type
 	parameters     []*parameter
-	Extended       bool // evald 0.2 refuses one of its declarations
-	NeedsV8        bool // evald 0.3 refuses one of its declarations
-}
-
-// Format returns the store format of the oldest release that can load the module.
-func (m *Module) Format() byte {
-	if m.NeedsV8 || slices.ContainsFunc(m.Types, func(t *Type) bool { return !t.copy.IsNil() }) {
-		return storeformat.V8 // evald 0.3 refuses rdb.copy
-	}
-	if m.Extended {
-		return engine.ChunkedFormat
-	}
-	return engine.NewestFormat
 }
 
 // Type is a type that a module has declared.
@@ -103,9 +89,7 @@ func (hs *API) declareType(c *lua.Call, lib Library, m *Module) int {
 	if !t.upgrade.IsNil() { // otherwise a reused handle would keep a deleted library alive
 		t.library = lib
 	}
-	m.NeedsV8 = m.NeedsV8 || t.Wakes()
 	t.declareFields(d)
-	m.Extended = m.Extended || slices.ContainsFunc(t.fieldTypes, func(f fieldType) bool { return f != numberField })
 	t.ModuleType = engine.ModuleType{Name: d.Text("name"), Version: d.Version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.Require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := hs.env.Table.Codecs()[t.Name] // Go code trusts its buffers

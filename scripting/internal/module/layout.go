@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
 )
 
@@ -165,10 +164,10 @@ func (hs *API) checkLayout(t, old *Type, known layouts) error {
 	return nil
 }
 
-// keepLayouts stores nothing while the cluster has a node that cannot read the row.
+// keepLayouts stores the layouts of a type as part of the running unit.
 func (hs *API) keepLayouts(name string, known layouts) {
 	old := hs.Layouts[name]
-	if maps.EqualFunc(old, known, slices.Equal) || hs.ks.RequireFormat(engine.ChunkedFormat) != nil {
+	if maps.EqualFunc(old, known, slices.Equal) {
 		return
 	}
 	hs.ks.TouchRow(append([]byte{namedrow.Layout}, name...), func() { hs.Layouts[name] = old })

@@ -104,10 +104,7 @@ func (hs *API) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 	} else {
 		hs.grow(c, len(value)-len(old))
 	}
-	added, err := x.Set(key, value)
-	if err != nil {
-		hs.host.Throw(c, err.Error())
-	}
+	added := x.Set(key, value)
 	hs.wrote(c, size)
 	return added
 }

@@ -31,9 +31,7 @@ func (hs *API) setTerms(c *lua.Call) int {
 	m := hs.mutable(c, h)
 	old := m.Map(0)
 	hs.grow(c, size-2*old.Bytes()-termOverhead*old.Len())
-	if err := m.SetTerms(terms); err != nil {
-		hs.host.Throw(c, err.Error())
-	}
+	m.SetTerms(terms)
 	hs.wrote(c, size)
 	return 0
 }

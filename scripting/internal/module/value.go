@@ -167,13 +167,11 @@ func valueBytes(m *engine.ModuleValue) (n int) {
 // createValue is Type.create(key).
 func (hs *API) createValue(c *lua.Call, t *Type) int {
 	h, err := hs.lookUp(c, t)
-	if err == nil {
-		hs.requireWritable(c, h)
-		err = h.m.Create(t.ModuleType)
-	}
 	if err != nil {
 		hs.host.Throw(c, err.Error())
 	}
+	hs.requireWritable(c, h)
+	h.m.Create(t.ModuleType)
 	hs.run.Script.Wrote = true
 	hs.wrote(c, 0)
 	return c.Return1(h.self)

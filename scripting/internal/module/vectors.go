@@ -129,12 +129,9 @@ func (hs *API) putVector(c *lua.Call) int {
 	} else if bytes.Equal(old, vector) {
 		return c.Return1(lua.Bool(false))
 	}
-	_, err := x.Set(key, vector)
-	if err == nil && !stored {
-		_, err = x.Set(reserved.AppendOptionsKey(nil, v.number), o.Encode())
-	}
-	if err != nil {
-		hs.host.Throw(c, err.Error())
+	x.Set(key, vector)
+	if !stored {
+		x.Set(reserved.AppendOptionsKey(nil, v.number), o.Encode())
 	}
 	hs.vectorIndex(c, v)
 	hs.wrote(c, size)

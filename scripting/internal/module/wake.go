@@ -21,9 +21,7 @@ func (hs *API) wakeAt(c *lua.Call) int {
 			c.Errorf("type %s has no wake callback", h.typ.Name)
 		}
 	}
-	if err := hs.mutable(c, h).SetDeadline(int64(at)); err != nil {
-		hs.host.Throw(c, err.Error())
-	}
+	hs.mutable(c, h).SetDeadline(int64(at))
 	hs.wrote(c, fieldBytes)
 	return 0
 }
@@ -50,7 +48,7 @@ func (hs *API) Wake(t *Type, db *engine.DB, key []byte, full bool) *lua.Error {
 		size := h.m.Size()
 		hs.upgrade(c, h)
 		if at := hs.live(c, h).Deadline(); at != 0 && at <= hs.ks.Now() { // else upgrade has changed it
-			_ = hs.mutable(c, h).SetDeadline(0) // a removal needs no format
+			hs.mutable(c, h).SetDeadline(0)
 			c.Call1(t.wake, h.self, lua.Int(int(hs.ks.Now())), c.Arg(1))
 		}
 		// Moving an entry to another map can cost some bytes of structure. It adds no data, and a queue may need it to drain.

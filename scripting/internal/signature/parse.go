@@ -22,7 +22,7 @@ func Parse(syntax string) (*Signature, error) {
 			return nil, errors.New("it must begin with the command's name, of up to 64 letters, digits, '.', '_' and '-'")
 		}
 	}
-	s.Name, s.words, s.Extended = strings.ToLower(strings.Join(names, "|")), len(names), len(names) > 1
+	s.Name, s.words = strings.ToLower(strings.Join(names, "|")), len(names)
 	p.words = splitBars(p.words)
 	if s.nodes = p.sequence(0); len(p.words) > 0 {
 		p.unexpected()
@@ -135,7 +135,6 @@ func (p *parser) param() {
 	default:
 		param.Type = Type(t)
 	}
-	p.s.Extended = p.s.Extended || param.Type >= Int64
 	p.s.Params = append(p.s.Params, param)
 }
 
@@ -187,8 +186,6 @@ func (p *parser) group(depth int) node {
 	case len(s.Params) == from:
 		n.first, s.Params = from, append(s.Params, Param{Name: list[0].token, Type: Flag})
 	}
-	plain := !slices.ContainsFunc(list[1:], func(m node) bool { return m.width == 0 || len(list) > 1+len(n.starts) && (m.list || m.width > 1) })
-	s.Extended = s.Extended || choice || n.repeated || depth > 0 || !plain
 	return n
 }
 
@@ -290,5 +287,5 @@ func (p *parser) linkValues(list []node, i int, next following) {
 	if next.ambiguous {
 		p.fail("a token must mark the end of the list %s", params[n.first].Name)
 	}
-	n.stops, p.s.Extended = next.tokens, true
+	n.stops = next.tokens
 }

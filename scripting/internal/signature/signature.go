@@ -70,8 +70,6 @@ type Signature struct {
 	Params []Param
 	// Errors replaces error replies: by the name of a parameter, "syntax" or "arity".
 	Errors map[string]string
-	// Extended says that evald 0.2 refuses this syntax.
-	Extended bool
 
 	nodes   []node
 	words   int // of the name

@@ -60,7 +60,7 @@ func (s *Signature) addMovableKeys(list []node, from int) {
 			if i > 0 && j == 0 && !n.list && list[i-1].token != "" {
 				k.Keyword, k.From, k.Step = list[i-1].token, from, 1
 			}
-			s.keys, s.movable, s.Extended = append(s.keys, k), true, true
+			s.keys, s.movable = append(s.keys, k), true
 		}
 	}
 }

@@ -186,9 +186,6 @@ func (ac *Registry) aclSetUser(x *command.Ctx) error {
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
-	if err := ac.KS.RequireFormat(u.Format()); err != nil {
-		return err
-	}
 	ac.TouchUser(name)
 	if old := ac.DefaultUser; name == old.Name && !slices.Equal(old.Passwords(), u.Passwords()) {
 		ac.PasswordSet()

@@ -109,9 +109,6 @@ func (r *Replicator) failoverCmd(x *command.Ctx) error {
 	case f.candidate(r.down.all, -1) == nil:
 		return command.Error("ERR FAILOVER target HOST and PORT is not a replica.")
 	}
-	if err := r.KS.RequireNewestFormat(); err != nil {
-		return err
-	}
 	r.failover, f.resume = f, r.PauseWrites()
 	r.Log.Info("Failover: pausing writes until a replica has caught up", "to", f.to)
 	x.Reply.Status("OK")
@@ -198,17 +195,12 @@ func (r *Replicator) awaitReplica(f *failover) {
 	if p == nil {
 		return
 	}
-	var err error
 	r.Unit(func() {
-		if err = r.up.follow(p.addr()); err == nil {
-			link := r.KS.Link()
-			link.ID, link.Offset = b.ID, f.needed
-			r.KS.SetLink(link)
-		}
+		r.up.follow(p.addr())
+		link := r.KS.Link()
+		link.ID, link.Offset = b.ID, f.needed
+		r.KS.SetLink(link)
 	})
-	if err != nil {
-		r.endFailover(err)
-	}
 	f.demoted, f.turn = r.KS.Linked(), r.NewestTurn()
 }
 

@@ -212,9 +212,7 @@ func (r *Replicator) replicaof(x *command.Ctx) error {
 		}
 		r.up.promote()
 	default:
-		if err := r.up.follow(addr); err != nil {
-			return err
-		}
+		r.up.follow(addr)
 		r.down.reset("this server is now a replica", false)
 	}
 	x.Reply.Status("OK")

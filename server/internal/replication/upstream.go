@@ -69,27 +69,22 @@ func (u *upstream) obeyConfiguration() {
 		return
 	}
 	u.Unit(func() {
-		if u.err = u.follow(addr); u.err == nil { // else the next turn tries again
-			link := u.KS.Link()
-			link.Configured, u.configured = addr, ""
-			u.KS.SetLink(link)
-		}
+		u.follow(addr)
+		link := u.KS.Link()
+		link.Configured, u.configured = addr, ""
+		u.KS.SetLink(link)
 	})
 }
 
 // follow makes this server a replica, within a unit. One that is a replica already keeps its position, which the new
 // primary may know.
-func (u *upstream) follow(addr string) error {
-	if err := u.KS.RequireNewestFormat(); err != nil {
-		return err
-	}
+func (u *upstream) follow(addr string) {
 	link := u.KS.Link()
 	link.Stage, link.Primary = max(link.Stage, engine.Linked), addr
 	u.change(link)
 	u.asked = true
 	u.UnblockWriters()
 	u.Log.Info("Replicating from a primary; writes are refused", "primary", addr)
-	return nil
 }
 
 // promote ends the link, within a unit.

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/feature/shard/catalog"
 )
@@ -194,11 +193,7 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 		if u.To == u.From {
 			return nil
 		}
-		format := byte(engine.NewestFormat)
-		for _, row := range u.Rows {
-			format = max(format, namedrow.Format(row.Name))
-		}
-		if err := cmp.Or(h.Store.WriteError(), h.KS.RequireLocalFormat(format)); err != nil {
+		if err := h.Store.WriteError(); err != nil {
 			return err
 		}
 		h.KS.RunAlone()

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	serviceName = "catalog"
+	serviceName = shard.CatalogService
 	pollTime    = 2 * time.Second // after which shard 0 answers that nothing has changed
 )
 

@@ -159,6 +159,10 @@ func (m *Mesh) listen(h header, c net.Conn) {
 			return
 		}
 		m.Merge(u)
+		var err error
+		if m.Read(func(t *topo.Table) { err = t.CheckFormat(h.Shard) }); err != nil {
+			m.opts.Log.Error("Refusing slot moves and the catalog to a shard", "error", err)
+		}
 	}
 }
 

@@ -189,12 +189,13 @@ func (m *Member) Lead(view *cluster.View) error {
 	return nil
 }
 
-// format returns the value for shard.Shard.Format. In a Raft group it is the format of the store, which keeps older releases out.
+// format returns the value for shard.Shard.Format. It is the format of the store, which keeps older releases out of the group. The
+// turn of beginRun, which precedes every announcement, raises that to storeformat.Minimum.
 func (m *Member) format() byte {
-	if m.Mesh.opts.Replicated {
-		return m.KS.Format()
+	if !m.Mesh.opts.Replicated {
+		return storeformat.Current
 	}
-	return storeformat.Current
+	return max(m.KS.Format(), storeformat.Minimum)
 }
 
 // beginRun records that this process continues the store, so that a recovery can tell it from another copy that did.
@@ -236,7 +237,7 @@ func (m *Member) establish(view *cluster.View) (err error) {
 		}
 	})
 	behind := number == 0 && m.current() && known != nil && known.Version > m.row.Registry.Version // an older store was put back
-	if err != nil || m.current() && !behind || own == nil && number == 0 && !m.allSharded(view) || m.KS.RequireNewestFormat() != nil {
+	if err != nil || m.current() && !behind || own == nil && number == 0 && !m.allSharded(view) {
 		return err
 	}
 	var row Membership
@@ -276,10 +277,11 @@ func (m *Member) takeOver(known *topo.Registry) *topo.Registry {
 
 // allSharded reports whether every member has been restarted with --shards. The others would stop at the new rows.
 func (m *Member) allSharded(view *cluster.View) bool {
-	if len(view.Nodes) == 1 || !m.KS.KeepFormat && m.reached.Swap(false) {
+	allUp := view.Format != 0
+	if len(view.Nodes) == 1 || allUp && m.reached.Swap(false) {
 		return true
 	}
-	if !m.KS.KeepFormat && !m.probing.Swap(true) {
+	if allUp && !m.probing.Swap(true) {
 		go func() {
 			m.reached.Store(m.Mesh.Reach(view.Nodes) == nil)
 			ctxtime.Sleep(m.Mesh.ctx, 250*time.Millisecond)

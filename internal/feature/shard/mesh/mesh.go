@@ -284,6 +284,10 @@ func (m *Mesh) admit(h header) (serve func(int, net.Conn), refusal string) {
 		return func(_ int, c net.Conn) { m.listen(h, c) }, ""
 	case m.services[h.Service] == nil:
 		return nil, "it does not serve " + h.Service + " now"
+	case h.Service == shard.BulkService || h.Service == shard.CatalogService: // these carry rows, which an older release could misread
+		if err := m.table.CheckFormat(h.Shard); err != nil {
+			return nil, err.Error()
+		}
 	}
 	return m.services[h.Service], ""
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/topo"
 	"github.com/evald/evald/internal/testutil/testwait"
@@ -80,7 +81,7 @@ func simulate(t *testing.T, n int) *simulation {
 	sim, r := &simulation{meshes: map[uint64]*Mesh{}}, topo.NewRegistry(id, n).TakeOver("", id[:26])
 	for i := range n {
 		e := r.Entry(i)
-		s := shard.Shard{Number: i, Term: 2, Epoch: 1, Slots: e.Slots}
+		s := shard.Shard{Number: i, Term: 2, Epoch: 1, Slots: e.Slots, Format: storeformat.Current}
 		for port := 7000 + 3*i; len(s.Nodes) < 3; port++ {
 			s.Nodes = append(s.Nodes, cluster.Node{ID: 1<<63 + uint64(port), Host: "evald-0.evald", Port: port, Alive: true})
 		}
@@ -178,6 +179,28 @@ func TestOtherIncarnationIsRefused(t *testing.T) {
 			sim.open(t, &stranger, 1, node).Lead(shard.Shard{Number: 1, Term: 9, Leader: 1, Nodes: []cluster.Node{node}, Epoch: 9,
 				Slots: slots.All()})
 		})
+	})
+}
+
+func TestShardBeforeFormat10GetsNoRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := simulate(t, 2)
+		first, second := sim.meshes[sim.shards[0].Leader], sim.meshes[sim.shards[1].Leader]
+		for _, format := range []byte{0, 9, 10} {
+			sim.shards[1].Format = format
+			sim.announce(1)
+			synctest.Wait()
+			for service, refused := range map[string]bool{shard.BulkService: format < 10, shard.CatalogService: format < 10, "forward": false} {
+				first.Handle(service, func(_ int, c net.Conn) { c.Close() })
+				c, err := second.Dial(t.Context(), 0, 0, service)
+				if err == nil {
+					c.Close()
+				}
+				if (err != nil) != refused || refused && !strings.Contains(err.Error(), "a rolling upgrade starts from 0.7.0") {
+					t.Errorf("service %s for format %d: %v, want refused = %v", service, format, err, refused)
+				}
+			}
+		}
 	})
 }
 

@@ -143,7 +143,10 @@ func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool)
 	if r.Find(q.Group) >= 0 {
 		return r, nil
 	}
-	if format := shard.CommonFormat(t.shards(), -1); format > max(q.Format, storeformat.V7) {
+	if q.Format < storeformat.Minimum {
+		return nil, fmt.Errorf("this node does not read store format %d: %s", storeformat.Minimum, storeformat.UpgradeAdvice)
+	}
+	if format := shard.CommonFormat(t.shards(), -1); format > q.Format {
 		return nil, fmt.Errorf("the cluster has store format %d, which this release of evald does not read: upgrade this node", format)
 	}
 	r = r.next()

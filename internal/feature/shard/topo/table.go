@@ -162,6 +162,14 @@ func (t *Table) Snapshot() Update {
 	return u
 }
 
+// CheckFormat is shard.Shard.CheckFormat for the newest announcement of a shard, if there is one.
+func (t *Table) CheckFormat(number int) error {
+	if r := t.Record(number); r != nil {
+		return r.CheckFormat()
+	}
+	return nil
+}
+
 // Lead says that this process leads s, and reports whether that is news. Replication progress is not announced.
 func (t *Table) Lead(s shard.Shard, generation uint64) bool {
 	s.Nodes = slices.Clone(s.Nodes)

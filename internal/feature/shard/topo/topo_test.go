@@ -109,16 +109,22 @@ func TestFormatOfAllShards(t *testing.T) {
 		do   func()
 		want byte
 	}{
-		{"shard 1 is unknown", lead(8), 7},
-		{"it has enrolled", func() { enroll(1, 8) }, 8},
-		{"it has announced itself", announce(1, 8), 8},
+		{"shard 1 is unknown", lead(11), 10},
+		{"it has enrolled", func() { enroll(1, 11) }, 11},
+		{"its record was stored without a format", announce(1, 0), 10},
+		{"the same record arrives whole", announce(1, 11), 11},
+		{"the stored copy arrives again", announce(1, 0), 11},
+		{"a member of shard 0 runs 0.7.0", lead(10), 10},
+		{"it is upgraded", lead(11), 11},
 	} {
 		step.do()
 		if got := shard.CommonFormat(table.Topology().Shards, -1); got != step.want {
 			t.Fatalf("%s: format %d, want %d", step.name, got, step.want)
 		}
 	}
-	if err := enroll(3, 0); err == nil || !strings.Contains(err.Error(), "upgrade this node") {
-		t.Errorf("a shard of 0.3.0 enrolls: %v", err)
+	for format, want := range map[byte]string{0: "starts from 0.7.0", 9: "starts from 0.7.0", 10: "upgrade this node"} {
+		if err := enroll(3, format); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("enrollment with format %d: %v, want %q", format, err, want)
+		}
 	}
 }
