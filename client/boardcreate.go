@@ -15,9 +15,6 @@ func (b *Board) Create(ctx context.Context) (err error) {
 	if b.o.Ascending && b.o.Descending {
 		return errBothOrders
 	}
-	if b.o.legacy() {
-		return nil // each call passes the options
-	}
 	b, found, err := b.locate(ctx)
 	if err != nil {
 		return err
@@ -42,15 +39,6 @@ func (b *Board) create(ctx context.Context, found *storedBoard, more ...any) err
 	_, err := b.c.Call(ctx, "lb_create", b.keys, append([]any{order, string(b.o.Ranks), ties, b.o.Cap, expireAt}, more...)...)
 	if failedWith(err, "CONFLICT ") {
 		return boardConflict{err}
-	}
-	return err
-}
-
-// createIfMissing gives the board its options, unless another client has done so first.
-func (b *Board) createIfMissing(ctx context.Context) error {
-	err := b.create(ctx, &storedBoard{}, 0)
-	if failedWith(err, "BADARG wrong number") { // a library before 0.6.0, which this user may not upgrade
-		return b.create(ctx, &storedBoard{})
 	}
 	return err
 }
@@ -122,7 +110,7 @@ func prepareBoards(ctx context.Context, boards []*Board, s scoring) error {
 		members += found.total
 	}
 	for _, b := range wanted {
-		if err := b.createIfMissing(ctx); err != nil {
+		if err := b.create(ctx, &storedBoard{}, 0); err != nil { // 0: keep the options if another client was first
 			return err
 		}
 	}

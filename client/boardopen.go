@@ -10,10 +10,7 @@ import (
 )
 
 func (o BoardOptions) keys(board string) []string {
-	switch {
-	case o.legacy():
-		return o.legacyKeys(board)
-	case o.Ranks == Dense:
+	if o.Ranks == Dense {
 		return []string{board, board + ":info", board + ":scores"}
 	}
 	return []string{board, board + ":info"}
@@ -22,7 +19,7 @@ func (o BoardOptions) keys(board string) []string {
 // ambiguous reports whether lb:{group}:name can also be a key of another board. Such a board is made under
 // lb:{group}(name), but one that exists under the plain key stays there.
 func (b *Board) ambiguous() bool {
-	return !b.o.legacy() && (strings.HasSuffix(b.name, ":info") || strings.HasSuffix(b.name, ":scores"))
+	return strings.HasSuffix(b.name, ":info") || strings.HasSuffix(b.name, ":scores")
 }
 
 // storedBoard is the reply of lb_inspect. The options are empty for a plain sorted set.
@@ -66,7 +63,7 @@ func (b *Board) open(ctx context.Context) (*Board, error) {
 		return nil, errBothOrders
 	}
 	stated := o.Ascending || o.Descending || o.FirstCome
-	if o.legacy() || !stated && (b.opened.Load() || !b.ambiguous()) {
+	if !stated && (b.opened.Load() || !b.ambiguous()) {
 		return b, nil
 	}
 	at, found, err := b.locate(ctx)

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -23,9 +22,6 @@ func (b *Board) Watch(ctx context.Context, count int64) iter.Seq2[[]Row, error] 
 }
 
 func (b *Board) watch(ctx context.Context, count int64, yield func([]Row) bool) error {
-	if b.o.legacy() {
-		return errors.New("watch a board: the deprecated options Meta and Dense are not supported")
-	}
 	keys, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (prefixed []any, err error) {
 		for _, key := range keys {
 			prefixed = append(prefixed, b.c.Key(key))

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -42,12 +41,6 @@ type BoardOptions struct {
 	Cap      int64
 	ExpireAt time.Time
 
-	// Deprecated: every board takes metadata. With Meta or Dense the Board makes the calls of the first release,
-	// which pass the options each time.
-	Meta bool
-	// Deprecated: set Ranks to Dense.
-	Dense bool
-
 	// Descending demands that the highest score is best, as it is on a new board by default.
 	Descending bool
 }
@@ -75,9 +68,6 @@ func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 }
 
 func (b *Board) array(ctx context.Context, n int, name string, args ...any) (*reply, error) {
-	if b.o.legacy() {
-		return b.legacyArray(ctx, n, name, args)
-	}
 	s := scoresNone
 	if name == "lb_submit" {
 		s = scoresAll
@@ -90,9 +80,6 @@ func keysOf(ctx context.Context, boards []*Board) (keys []string, err error) {
 	for i, b := range boards {
 		if b.group != boards[0].group {
 			return nil, fmt.Errorf("call for several boards: board %d has a different group from the first", i)
-		}
-		if b.o.legacyShape() != boards[0].o.legacyShape() {
-			return nil, fmt.Errorf("call for several boards: board %d has different options from the first", i)
 		}
 		if b, err = b.open(ctx); err != nil {
 			return nil, err
@@ -139,14 +126,11 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 		return nil, nil
 	}
 	args := []any{string(op)}
-	for i, b := range boards {
-		if b.o.legacy() && b.o.Cap != boards[0].o.Cap {
-			return nil, fmt.Errorf("call for several boards: board %d has a different cap from the first", i)
-		}
+	for i := range boards {
 		args = append(args, i+1, member, formatScore(score))
 	}
 	r, err := onBoards(ctx, boards, scoresAll, func(keys []string) (*reply, error) {
-		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, boards[0].o.args("lb_submit_many", args...)...)
+		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, args...)
 	})
 	if err != nil {
 		return nil, err
@@ -201,9 +185,6 @@ func (b *Board) Rank(ctx context.Context, member string) (Standing, error) {
 // StrictlyBeats returns the share (0 to 100) of the other members that have a worse score, or ErrNotFound if the member is not on the
 // board. It equals the Percentile of [Board.Rank].
 func (b *Board) StrictlyBeats(ctx context.Context, member string) (float64, error) {
-	if b.o.legacy() {
-		return 0, errors.New("StrictlyBeats needs a board without the deprecated options")
-	}
 	share, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (int64, error) {
 		return b.c.integer(ctx, "lb_beats", keys, member)
 	})
@@ -269,8 +250,7 @@ func (b *Board) Percentile(ctx context.Context, score float64) (float64, error) 
 // ScoreAt returns the score at a percentile (0 to 100); ErrNotFound on an empty board.
 func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error) {
 	v, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (any, error) {
-		const name = "lb_score_at"
-		return b.c.Call(ctx, name, b.o.keysFor(name, keys), b.o.args(name, int64(math.Round(percentile*100)))...)
+		return b.c.Call(ctx, "lb_score_at", keys, int64(math.Round(percentile*100)))
 	})
 	if err != nil {
 		return 0, err
@@ -285,7 +265,7 @@ func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error
 // Remove removes members with all their data and returns how many there were.
 func (b *Board) Remove(ctx context.Context, members ...string) (int64, error) {
 	removed, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (int64, error) {
-		return b.c.integer(ctx, "lb_remove", keys, b.o.args("lb_remove", anys(members)...)...)
+		return b.c.integer(ctx, "lb_remove", keys, anys(members)...)
 	})
 	return removed, ignoreMissing(err)
 }
@@ -319,7 +299,7 @@ func (b *Board) RolloverTop(ctx context.Context, archive string, expire time.Dur
 		return 0, err
 	}
 	r, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (*reply, error) {
-		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(keys, to.keys), b.o.args("lb_rollover", ms(expire), rows)...)
+		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(keys, to.keys), ms(expire), rows)
 	})
 	if failedWith(err, "NOBOARD ") { // as for an empty board
 		_, found, err := to.locate(ctx)
@@ -357,7 +337,7 @@ func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sou
 		args = append(args, formatScore(weight))
 	}
 	members, err := onBoards(ctx, append([]*Board{b}, sources...), scoresFirst, func(keys []string) (int64, error) {
-		return b.c.integer(ctx, "lb_merge", keys, b.o.args("lb_merge", args...)...)
+		return b.c.integer(ctx, "lb_merge", keys, args...)
 	})
 	return members, ignoreMissing(err)
 }

@@ -37,14 +37,11 @@ func NewQueue(c *Client, name string) *Queue {
 		tagged("q", name, "body"), tagged("q", name, "dead")}, tagged("q", name, "wake")}
 }
 
-// waking makes a call with the wake key. If an older library or an ACL rule refuses that key, nothing has run, and the
-// call is repeated without it.
+// waking makes a call with the wake key. If an ACL rule refuses that key, nothing has run, and the call is repeated without it.
 func waking[T any](q *Queue, call func(keys []string) (T, error)) (T, error) {
 	v, err := call(append(q.keys[:5:5], q.wake))
-	if redis.HasErrorPrefix(err, "BADARG") || redis.HasErrorPrefix(err, "NOPERM") {
-		if !errors.Is(err, ErrUnknownOutcome) {
-			return call(q.keys)
-		}
+	if redis.HasErrorPrefix(err, "NOPERM") && !errors.Is(err, ErrUnknownOutcome) {
+		return call(q.keys)
 	}
 	return v, err
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/testtier"
 )
 
@@ -100,7 +99,7 @@ func TestRestoreKeepsTheSignOfZero(t *testing.T) {
 			z, _ := ks.DB(0).ZSet([]byte("k"))
 			for _, m := range v.Members {
 				if score, ok := z.Score(m.Name); !ok || math.Signbit(score) != (longest > 64) {
-					t.Errorf("format %d, longest member of %d bytes: %.1s has the score %v", format, longest, m.Name, score)
+					t.Errorf("MaxMedium %d, longest member of %d bytes: %.1s has the score %v", medium, longest, m.Name, score)
 				}
 			}
 			ks.End()

@@ -18,7 +18,7 @@ import (
 // Version is the version of the pattern library; `<area>_version` returns it.
 const Version = "0.8.0"
 
-//go:embed shared/*.lua legacy/*.lua lock/*.lua lock/*.cases lock/shared/*.lua
+//go:embed shared/*.lua lock/*.lua lock/*.cases lock/shared/*.lua
 //go:embed ratelimit/*.lua ratelimit/*.cases ratelimit/shared/*.lua
 //go:embed leaderboard/*.lua leaderboard/*.cases leaderboard/shared/*.lua
 //go:embed session/*.lua session/*.cases session/shared/*.lua
@@ -198,15 +198,11 @@ func readFunction(fsys fs.FS, name string, shared *includer) (Function, string, 
 	shebang, rest, _ := strings.Cut(body, "\n")
 	header, code := splitHeader(rest)
 	code = parsed.patterns[0].countCheck() + code
-	code, inLibrary, err := acceptLegacyCalls(parsed.patterns[0].Name, code, own, shared)
-	if err != nil {
-		return Function{}, "", err
-	}
 	script := shebang + "\n" + header + shake(own.text.String(), code) + code
 	sum := sha1.Sum([]byte(script))
 	f := Function{Pattern: parsed.patterns[0], Script: script, SHA1: hex.EncodeToString(sum[:])}
 	f.File = name
-	return f, header + inLibrary, nil
+	return f, header + code, nil
 }
 
 // splitHeader separates the comment lines at the start of src from the code below them.

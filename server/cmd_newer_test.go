@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/evald/evald/internal/base/storeformat"
 )
 
 func TestCommandLog(t *testing.T) {

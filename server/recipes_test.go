@@ -48,9 +48,7 @@ func peaks() command.Module {
 			return err
 		}
 		if !v.Exists() {
-			if err := v.Create(kind); err != nil {
-				return err
-			}
+			v.Create(kind)
 		} else if old := v.Buffer(1); len(old) == 8 { // validate: RESTORE accepts any buffers
 			n = max(n, int64(binary.LittleEndian.Uint64(old)))
 		}

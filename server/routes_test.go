@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/proctest"

@@ -73,7 +73,7 @@ func (s *Server) openScripting() {
 // sharedBundle serves all servers of the process, which only read it.
 var sharedBundle = sync.OnceValue(bundle)
 
-// releasedScripts has a line with SHA1 and name for each bundled script of earlier releases. Programs call these by EVALSHA
+// releasedScripts has a line with SHA1 and name for each bundled script of the releases since 0.7.0. Programs call these by EVALSHA
 // without ever loading them.
 //
 //go:embed released_scripts.txt

@@ -27,6 +27,8 @@ local bad = needs_text(member, 'member') or needs(before, 'before must be a whol
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 5)
+if bad then return bad end
 
 local total = board_total(b)
 local score, name = find(b, member)

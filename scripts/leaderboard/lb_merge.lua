@@ -58,7 +58,7 @@ bad = needs(#sources > 0 and #sources == #weights and at == #KEYS + 1, 'the keys
 if bad then return bad end
 for i, b in ipairs(sources) do
   local best = b.high == (weights[i] > 0) and 'max' or 'min'
-  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and b.info and (tonumber(all_options(b.info)[6]) or 0) > 0 then
+  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and (tonumber(all_options(b.info)[6]) or 0) > 0 then
     return refuse_capped(b, 'aggregate ' .. aggregate)
   end
 end
@@ -68,8 +68,8 @@ end
 
 local o = get_options(dest)
 on_keys(dest, 'DEL')
-if o then put_options(dest, unpack(o)) end
-local names, scores, meta, cap = {}, {}, {}, o and tonumber(o[4]) or 0
+put_options(dest, unpack(o))
+local names, scores, meta, cap = {}, {}, {}, tonumber(o[4]) or 0
 if plain then
   local args = {}
   for i = 1, #sources do args[i] = sources[i].z end
@@ -108,5 +108,5 @@ else
     if meta[names[i]] then put_meta(dest, names[i], meta[names[i]]) end
   end
 end
-if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
+if o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total

@@ -21,6 +21,8 @@ local bad = needs_text(member, 'member')
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 3)
+if bad then return bad end
 
 local total = board_total(b)
 local score, name = find(b, member)

@@ -18,6 +18,8 @@ local bad = needs(#ARGV <= MAX_BATCH, 'members: 1 to 1000')
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 2)
+if bad then return bad end
 
 local reply = {}
 for i = 1, #ARGV do

@@ -26,9 +26,9 @@ bad = needs(#KEYS == 2 * size, 'keys: those of the live board, and as many for t
 if bad then return bad end
 
 local archive = {z = KEYS[size + 1], info = KEYS[size + 2], scores = live.scores and KEYS[6], high = live.high, first = live.first}
-if KEYS.opened or live.parts then archive = legacy_archive(live, KEYS.opened and KEYS.opened[size + 1] or archive) end
+if live.parts then attach_parts(archive, live.parts) end
 local total, archived = board_total(live), board_total(archive)
-if archive.info then redis.call('HLEN', archive.info) end
+redis.call('HLEN', archive.info)
 if total == 0 then
   return {0, archived}
 end
@@ -56,10 +56,8 @@ else
   end
 end
 local ends = expire > 0 and now_ms() + expire or 0
-if o then
-  put_options(live, unpack(o))
-  if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
-  put_options(archive, o[1], o[2], o[3], o[4], ends)
-end
-if o or ends > 0 then expire_board(archive, ends) end
+put_options(live, unpack(o))
+if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
+put_options(archive, o[1], o[2], o[3], o[4], ends)
+expire_board(archive, ends)
 return {1, total}

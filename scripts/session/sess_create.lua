@@ -21,4 +21,9 @@
 -- @example FCALL sess_create 2 sess:{u7}:9c1f sess:{u7}:idx 9c1f 1800000 86400000 5 oldest name Ann
 -- include: session/shared/create.lua
 
+local sess, idx, sid = KEYS[1], KEYS[2], ARGV[1]
+if sid ~= '' and string.sub(sess, -#sid) ~= sid then -- with the keys exchanged, the session would be stored in the index's key
+  local exchanged = not string.find(sess, sid, 1, true) or string.find(sess, 'idx$') and string.sub(idx, -#sid) == sid
+  if exchanged then return needs(false, 'keys: first the session, whose key contains the sid, and then the index') end
+end
 return create_session(KEYS, ARGV, 6)

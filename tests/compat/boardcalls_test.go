@@ -1,6 +1,6 @@
 package compat
 
-// Random histories of leaderboards, each call in today's form and in the legacy form, which passes the options.
+// Random histories of leaderboards, each call in today's form and in the legacy form, which passed the options and is refused.
 
 import (
 	"fmt"
@@ -50,13 +50,6 @@ func (k boardKind) create() (calls []string) {
 }
 
 type boardCall struct{ current, legacy string }
-
-func (c boardCall) form(legacy bool) string {
-	if legacy {
-		return c.legacy
-	}
-	return c.current
-}
 
 // call formats the arguments of both forms. In the legacy one P, O and R stand for parts, order and ranks.
 func (k boardKind) call(command, boards, current, legacy string, args ...any) boardCall {

@@ -1,10 +1,9 @@
 package compat
 
-// Leaderboards that legacy calls and today's calls share.
+// Leaderboards and sessions of the first release: their data is served, and their calls are refused.
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 func newClient(t *testing.T, addr string) *client.Client {
@@ -25,19 +24,32 @@ func newClient(t *testing.T, addr string) *client.Client {
 	return c
 }
 
-func (k boardKind) options(deprecated bool) client.BoardOptions {
-	o := client.BoardOptions{Ascending: k.order == "asc", Ranks: client.Ranks(k.ranks), FirstCome: k.has("f")}
-	if deprecated {
-		//lint:ignore SA1019 these options are under test
-		o.Meta, o.Dense = k.has("m"), k.has("d")
-	}
-	return o
+func (k boardKind) options() client.BoardOptions {
+	return client.BoardOptions{Ascending: k.order == "asc", Ranks: client.Ranks(k.ranks), FirstCome: k.has("f")}
 }
 
-// The Go client reads the same from the boards of the first release as from those of format 4, with either options.
+// adopting runs the recorded reads of a fixture. It replaces a legacy lb_top by lb_create and today's call, whose rows have a column
+// for metadata even if the board has none.
+func adopting(c *proctest.Conn) func(line string) reply.Value {
+	return func(line string) reply.Value {
+		for _, kind := range boardKinds() {
+			if top := kind.top("a"); line == top.legacy {
+				c.Do(kind.create()[0])
+				rows := c.Do(top.current)
+				if !kind.has("m") {
+					rows.Elems = slices.DeleteFunc(rows.Elems, func(v reply.Value) bool { return text(v) == "nil" })
+				}
+				return rows
+			}
+		}
+		return try(c, line)
+	}
+}
+
+// The Go client reads the same from the boards of the first release as from those of format 4.
 func TestClientOnLegacyBoards(t *testing.T) {
 	bin := proctest.Build(t)
-	use := func(f fixture, deprecated bool) facts {
+	use := func(f fixture) facts {
 		p, _ := f.open(t, bin, f.extract(t), time.Hour)
 		c, ctx, results := newClient(t, p.Addr), t.Context(), facts{}
 		for _, kind := range boardKinds() {
@@ -46,7 +58,7 @@ func TestClientOnLegacyBoards(t *testing.T) {
 				check(t, err)
 				results[fmt.Sprint(kind, len(results))] = fmt.Sprintln(values...)
 			}
-			board := func(name string) *client.Board { return client.NewBoard(c, kind.parts, name, kind.options(deprecated)) }
+			board := func(name string) *client.Board { return client.NewBoard(c, kind.parts, name, kind.options()) }
 			a := board("a")
 			note(a.Top(ctx, 10))
 			note(a.Submit(ctx, "al", 1, client.Best, ""))
@@ -67,47 +79,64 @@ func TestClientOnLegacyBoards(t *testing.T) {
 		}
 		return results
 	}
-	want := use("store-4", false)
-	compare(t, want, use("store-1", false))
-	compare(t, want, use("store-1", true))
-	compare(t, want, use("store-4", true))
+	compare(t, use("store-4"), use("store-1"))
 }
 
-// A history begins with legacy calls. After lb_create it mixes both forms. Each call must reply as in a history that
-// has only its form.
-func TestMixedBoardCalls(t *testing.T) {
-	t.Run("evald", func(t *testing.T) { mixBoardCalls(t, proctest.Start(t, proctest.Build(t))) })
-	t.Run("redis", func(t *testing.T) { mixBoardCalls(t, redistest.Start(t)) })
+// After lb_create, a history has the same replies on the boards of the first release as on those of format 4.
+func TestHistoriesOnLegacyBoards(t *testing.T) {
+	bin := proctest.Build(t)
+	use := func(f fixture) facts {
+		_, c := f.open(t, bin, f.extract(t), time.Hour)
+		var scenario []string
+		for seed, kind := range slices.Repeat(boardKinds(), 6) {
+			scenario = append(scenario, kind.create()...)
+			for _, call := range kind.history(uint64(seed)) {
+				// Each history needs archives of its own.
+				scenario = append(scenario, strings.NewReplacer("}:x", fmt.Sprint("}:x", seed), "}:y", fmt.Sprint("}:y", seed)).Replace(call.current))
+			}
+		}
+		return play(c, scenario, unchanged)
+	}
+	compare(t, use("store-4"), use("store-1"))
 }
 
-func mixBoardCalls(t *testing.T, addr string) {
-	newClient(t, addr)
-	c := proctest.Dial(t, addr)
-	for seed, kind := range slices.Repeat(boardKinds(), 6) {
-		calls, r := kind.history(uint64(seed)), rand.New(rand.NewPCG(uint64(seed), 2))
-		play := func(createAt int, legacy func(i int) bool) (replies []string) {
-			c.Do("FLUSHALL")
-			for i, call := range calls {
-				if i == createAt {
-					for _, line := range kind.create() {
-						c.Do(line)
-					}
-				}
-				replies = append(replies, text(c.Do(call.form(legacy(i)))))
-			}
-			return replies
-		}
-		want := map[bool][]string{true: play(-1, func(int) bool { return true }), false: play(0, func(int) bool { return false })}
-		createAt, legacy := r.IntN(len(calls)/2-1), map[int]bool{}
-		for i := range calls {
-			legacy[i] = i < createAt || r.IntN(2) == 0
-		}
-		for i, got := range play(createAt, func(i int) bool { return legacy[i] }) {
-			if got != want[legacy[i]][i] {
-				t.Fatalf("seed %d, %s: got %s, want %s", seed, calls[i].form(legacy[i]), got, want[legacy[i]][i])
-			}
+func TestLegacyCallsAreRefused(t *testing.T) {
+	f := fixture("store-1")
+	_, c := f.open(t, proctest.Build(t), f.extract(t), time.Hour)
+	calls := []string{
+		"FCALL sess_create 2 sess:idx sess:77aa 77aa 60000 90000 5 oldest name Ann",
+		"FCALL sess_create 2 sess:{u1}:idx sess:{u1}:1 1 60000 90000 5 oldest", // both keys contain the id
+		"FCALL sess_create 2 index session id 60000 90000 5 oldest",
+		"FCALL lb_remove 2 z z:meta m ann", "FCALL_RO lb_rank 2 z z:meta m ann desc ordinal",
+	}
+	for seed, kind := range boardKinds() {
+		calls = append(calls, kind.call("FCALL_RO lb_around", "a", "", "P 7 1 1 O R").legacy) // a member that is a number
+		for _, call := range kind.history(uint64(seed)) {
+			calls = append(calls, call.legacy)
 		}
 	}
+	wantRefusals := func(boards string) {
+		before := c.Do("DEBUG DIGEST").Text
+		for _, call := range calls {
+			for _, line := range []string{call, bySHA(call)} {
+				if got := try(c, line); got.Kind != '-' {
+					t.Errorf("%s boards: %s = %s, want an error", boards, line, text(got))
+				}
+			}
+		}
+		if c.Do("DEBUG DIGEST").Text != before {
+			t.Errorf("%s boards: a refused call has changed the data", boards)
+		}
+	}
+	c.Do("ZADD z 1 ann 2 order")
+	c.Do("HSET z:meta ann Ann order Order") // a member that is named like an option
+	wantRefusals("old")
+	for _, kind := range boardKinds() {
+		c.Do(kind.create()[0])
+	}
+	wantRefusals("adopted")
+	c.Do("FLUSHALL")
+	wantRefusals("missing")
 }
 
 func TestAdoptedBoards(t *testing.T) {
@@ -115,12 +144,14 @@ func TestAdoptedBoards(t *testing.T) {
 	stopClock(proctest.Dial(t, addr), 0)
 	for name, steps := range map[string][]string{
 		"the expiry stays": {
-			"FCALL lb_submit 2 @ @:stamps f ann 1 set desc 0 3471292900000",
+			"ZADD @ 1 9007199254740990:ann", `HSET @:stamps "" 1 ann 9007199254740990:ann`,
+			"PEXPIREAT @ 3471292900000", "PEXPIREAT @:stamps 3471292900000",
 			"FCALL lb_create 2 @ @:info desc ordinal first",
 			"PEXPIRETIME @:stamps => 3471292900000", "PEXPIRETIME @:info => 3471292900000",
 		},
 		"other ties are refused": {
-			"FCALL lb_submit 2 @ @:stamps f ann 1 set desc 0 0", "FCALL lb_create 2 @ @:info => -CONFLICT",
+			"ZADD @ 1 9007199254740990:ann", `HSET @:stamps "" 1 ann 9007199254740990:ann`,
+			"FCALL lb_create 2 @ @:info => -CONFLICT",
 		},
 		"options that were stored without the parts": {
 			"ZADD @ 2 ann 1 bob", "HSET @:meta ann old bob old",
@@ -138,14 +169,8 @@ func TestAdoptedBoards(t *testing.T) {
 			"PEXPIRETIME @:scores => 3471292900000",
 		},
 		"permissions for the named keys suffice": {
-			"ACL SETUSER narrow on nopass +@all ~lb:{g}:b", "AUTH narrow any", "FCALL lb_submit 1 @ - ann 1 set desc 0 0",
-			"ACL LOG => []",
-		},
-		"bad legacy calls write nothing": {
-			"FCALL lb_submit 1 @ - ann 1 set up 0 0 => -BADARG", "FCALL lb_submit 1 @ - ann 1 set desc 0 0 Ann => -BADARG",
-			"FCALL lb_submit 1 @ - ann 1 set desc 0 5 => -BADARG", "FCALL lb_submit 1 @ m ann 1 set desc 0 0 => -BADARG",
-			"FCALL lb_top 1 @ - desc dense 10 => -BADARG", "FCALL lb_rollover 2 @ @ - 0 => -BADARG",
-			"FCALL lb_merge 0 - desc sum 1 => -BADARG", "DBSIZE => 0",
+			"ACL SETUSER narrow on nopass +@all ~lb:{g}:b ~lb:{g}:b:info", "AUTH narrow any",
+			"ZADD @ 1 ann", "FCALL lb_create 2 @ @:info", "FCALL lb_submit 2 @ @:info ann 2", "ACL LOG => []",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 var before070 = flag.String("before-0.7.0", "", "a `binary` of an earlier release; default: some that are built from the git history")
 
-// releases returns the binaries of some commits before 0.7.0.
-func releases(t *testing.T, commits ...string) (bins []string) {
+// oldBinaries returns the binaries of some commits before 0.7.0.
+func oldBinaries(t *testing.T, commits ...string) (bins []string) {
 	if *before070 != "" {
 		return []string{*before070}
 	}
@@ -64,7 +64,7 @@ func wantNewRows(c *proctest.Conn) {
 }
 
 func TestOldGroupIsRaisedWhileAMemberIsDown(t *testing.T) {
-	for _, old := range releases(t, "9d09ff5", "60d6ef6c") {
+	for _, old := range oldBinaries(t, "9d09ff5", "60d6ef6c") {
 		installed := install(t, filepath.Join(t.TempDir(), "evald"), old)
 		c := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
 		c.DialLeader(t).Do("SETRANGE long 100000 x")
@@ -97,7 +97,7 @@ func TestOldGroupIsRaisedWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestOldShardsAreRaisedWhileAMachineIsDown(t *testing.T) {
-	for _, old := range releases(t, "396e59e4", "60d6ef6c") {
+	for _, old := range oldBinaries(t, "396e59e4", "60d6ef6c") {
 		installed := install(t, filepath.Join(t.TempDir(), "evald"), old)
 		s := proctest.StartShards(t, installed, 2, 3, proctest.DefaultTimeouts)
 		s.DialLeader(t, 1).Do("SET {a}old kept")
@@ -122,7 +122,7 @@ func TestOldShardsAreRaisedWhileAMachineIsDown(t *testing.T) {
 
 // 0.3.0 accepts cluster-port without effect, so its nodes have the default peer port.
 func TestUpgradeWithClusterPort(t *testing.T) {
-	installed := install(t, filepath.Join(t.TempDir(), "evald"), releases(t, "396e59e4")[0])
+	installed := install(t, filepath.Join(t.TempDir(), "evald"), oldBinaries(t, "396e59e4")[0])
 	port := []string{"--set", "cluster-port=" + proctest.FreePort(t)}
 	group, shards := proctest.StartCluster(t, installed, 3, port...), proctest.StartShards(t, installed, 2, 1, port...)
 	install(t, installed, proctest.Build(t))

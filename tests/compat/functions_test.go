@@ -24,7 +24,7 @@ func functionReplies(t *testing.T, b build, promised facts) facts {
 	stopClock(c, 0)
 	scenarios := recordedScenarios(promised)
 	if *record != "" {
-		scenarios = append(scenarios, newScenarios(t, hasOnlyLegacyCalls(c))...)
+		scenarios = append(scenarios, newScenarios(t)...)
 	}
 	for _, scenario := range scenarios {
 		c.Do("FLUSHALL")
@@ -51,9 +51,6 @@ func functionReplies(t *testing.T, b build, promised facts) facts {
 	}
 	return f
 }
-
-// hasOnlyLegacyCalls reports whether the server is from before lb_create.
-func hasOnlyLegacyCalls(c *proctest.Conn) bool { return text(try(c, "FCALL lb_create 0")) == "-ERR" }
 
 func unchanged(line string) string { return line }
 
@@ -93,14 +90,12 @@ func recordedScenarios(f facts) (scenarios [][]string) {
 
 // newScenarios returns the cases of each function, the examples of each family in random order, testdata/calls.txt,
 // and random histories of boards.
-func newScenarios(t *testing.T, legacy bool) (scenarios [][]string) {
+func newScenarios(t *testing.T) (scenarios [][]string) {
 	families := map[string][]string{}
 	for _, lib := range scripts.Libraries() {
 		for _, f := range lib.Functions {
 			family, _, _ := strings.Cut(f.Name, "_")
-			if f.Name != "queue_redrive" || !legacy {
-				families[family] = append(families[family], f.Example)
-			}
+			families[family] = append(families[family], f.Example)
 			for _, x := range slices.Concat(f.Cases().Refused, f.Cases().Repeated, f.Cases().Bench) {
 				var scenario []string
 				for _, call := range append(slices.Clip(x.Before), x.Call, x.Call) {
@@ -118,33 +113,14 @@ func newScenarios(t *testing.T, legacy bool) (scenarios [][]string) {
 	for block := range strings.SplitSeq(readFile(t, "testdata/calls.txt"), "\n\n") {
 		scenarios = append(scenarios, lines(block))
 	}
-	if legacy { // both orders of keys are recorded, each from the release that has it
-		for _, scenario := range scenarios {
-			for i, line := range scenario {
-				scenario[i] = indexFirst(line)
-			}
-		}
-	}
 	for seed, kind := range boardKinds() {
-		var scenario []string
-		if !legacy {
-			scenario = kind.create()
-		}
+		scenario := kind.create()
 		for _, call := range kind.history(uint64(seed)) {
-			scenario = append(scenario, call.form(legacy))
+			scenario = append(scenario, call.current)
 		}
 		scenarios = append(scenarios, scenario)
 	}
 	return scenarios
-}
-
-// indexFirst gives a call of sess_create the legacy order of keys.
-func indexFirst(line string) string {
-	words := strings.Split(line, " ")
-	if strings.HasPrefix(line, "FCALL sess_create ") {
-		words[3], words[4] = words[4], words[3]
-	}
-	return strings.Join(words, " ")
 }
 
 func commandOf(call scripts.Call) string {

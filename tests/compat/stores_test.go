@@ -98,7 +98,7 @@ func TestStores(t *testing.T) {
 			if c.Do("DEL upgraded").Text != "1" {
 				t.Error("a write after the upgrade is lost")
 			}
-			compare(t, want, play(c, recordedScenarios(want)[0], unchanged))
+			compare(t, want, playWith(adopting(c), recordedScenarios(want)[0]))
 			c.Do("SELECT 9")
 			wantNewRows(c)
 		})
@@ -137,25 +137,18 @@ func TestRecordFixture(t *testing.T) {
 	}
 	f, bin, dir := fixture(*fixtureFlag), buildCommit(t, *record).bin, t.TempDir()
 	blocks := strings.Split(readFile(t, "testdata/stores/workload.txt"), "\n\n")
-	var legacy bool
 	for phase, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		p, c := f.open(t, bin, dir, time.Duration(phase)*time.Minute)
-		legacy = hasOnlyLegacyCalls(c)
 		if phase == 0 {
 			c.Do(loadZones())
 		}
 		for _, line := range lines(blocks[phase]) {
-			if legacy {
-				line = indexFirst(line)
-			}
 			c.Do(line)
 		}
 		for _, kind := range boardKinds() {
-			if !legacy {
-				c.Do(kind.create()[0])
-			}
+			c.Do(kind.create()[0])
 			for i, member := range [][]string{{"cy", "ann"}, {"di", "bob"}}[phase] {
-				c.Do(kind.submit(member, 1+i*(1-phase), "set").form(legacy))
+				c.Do(kind.submit(member, 1+i*(1-phase), "set").current)
 			}
 		}
 		p.Signal(signal)
@@ -166,7 +159,7 @@ func TestRecordFixture(t *testing.T) {
 	_, c := f.open(t, bin, dir, 2*time.Hour)
 	reads := append(keyspaceReads(c), lines(blocks[2])...)
 	for _, kind := range boardKinds() {
-		reads = append(reads, kind.top("a").form(legacy))
+		reads = append(reads, kind.top("a").current)
 	}
 	writeFacts(t, f.file(".txt"), play(c, reads, unchanged))
 }

@@ -61,7 +61,6 @@ func TestCapRefusesWhatNeedsForgottenScores(t *testing.T) {
 			for _, op := range []string{"incr", "worst"} {
 				c.wantError("CAPPED", "lb_submit", capped, "cid", 1, op)
 				c.wantError("CAPPED", "lb_submit_many", both, op, 1, "cid", 1, 2, "cid", 1)
-				c.wantError("CAPPED", "lb_submit", open[:1], "-", "cid", 1, op, "desc", 2, 0) // a legacy call passes its cap
 			}
 			c.wantError("CAPPED", "lb_merge", slices.Concat(sum, both), "sum", 1, 1)
 			c.wantError("CAPPED", "lb_merge", slices.Concat(sum, both), "min", 1, 1)

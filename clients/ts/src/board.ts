@@ -128,10 +128,7 @@ export class Board {
     }
     const at = await this.locate();
     if (at.found ? !at.found.order : addsScore) {
-      await this.functions.lbCreate({ ...this.creation(at), replace: false }).catch((error: unknown) => {
-        if (!/BADARG wrong number/.test(String(error))) throw error;
-        return this.functions.lbCreate(this.creation(at)); // a library before 0.6.0, which this user may not upgrade
-      });
+      await this.functions.lbCreate({ ...this.creation(at), replace: false });
     }
     return this.checked(call);
   }

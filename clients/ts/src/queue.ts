@@ -136,12 +136,12 @@ export class Queue {
     return hasEscapes(id) ? [this.withBytes(ID, encode(id)), ''] : [this.functions, id];
   }
 
-  /** Makes a call with the wake key. If an older library or an ACL rule refuses that key, nothing has run: it is left out. */
+  /** Makes a call with the wake key. If an ACL rule refuses that key, nothing has run: it is left out. */
   private async waking<T>(call: (keys: Keys & { wake?: string }) => Promise<T>): Promise<T> {
     try {
       return await call({ ...this.keys, wake: this.wake });
     } catch (error) {
-      if (error instanceof Error && /^(BADARG|NOPERM)/.test(error.message)) return call(this.keys);
+      if (error instanceof Error && error.message.startsWith('NOPERM')) return call(this.keys);
       throw error;
     }
   }

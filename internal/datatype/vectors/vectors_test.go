@@ -28,7 +28,7 @@ func newLab(seed uint64, o reserved.VectorOptions) *lab {
 	l.ks.BeginTurn(1)
 	l.ks.Begin(false)
 	l.value().Create(engine.ModuleType{Name: "lab", PageSize: 64})
-	_, _ = l.set().Entries.Set(reserved.AppendOptionsKey(nil, 1), o.Encode())
+	l.set().Entries.Set(reserved.AppendOptionsKey(nil, 1), o.Encode())
 	return l
 }
 
@@ -61,7 +61,7 @@ func (l *lab) vector() (b []byte, numbers []float64) {
 
 func (l *lab) put(id string) {
 	b, numbers := l.vector()
-	_, _ = l.set().Entries.Set(reserved.AppendVectorKey(nil, 1, []byte(id)), b)
+	l.set().Entries.Set(reserved.AppendVectorKey(nil, 1, []byte(id)), b)
 	l.model[id] = numbers
 }
 

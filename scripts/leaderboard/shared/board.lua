@@ -5,8 +5,8 @@
 --                                        sequence number, so that the sorted set itself breaks ties by time
 --   c:<score>                            with dense ranks: how many members have that score
 -- Dense ranks need a third key: scores, a sorted set of the distinct scores.
--- A board of the first release has further keys, and parts in info names them: see legacy/layout.lua.
--- include: shared/args.lua legacy/layout.lua
+-- A board of the first release has further keys, and parts in info names them: see layout.lua.
+-- include: shared/args.lua leaderboard/shared/layout.lua
 
 local STAMP = 17 -- length of the sequence number and the colon
 
@@ -18,14 +18,14 @@ end
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
 -- an error reply. A board that was never made is empty to a reader, and has no ranks.
 local function open_board(keys, at, writes)
-  if keys.opened then return keys.opened[at], keys.size end -- a legacy call
   local z, info = keys[at], keys[at + 1]
   if not info then
     return nil, needs(false, 'keys: board info, and scores if its ranks are dense')
   end
   local o = writes and all_options(info) or redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
   local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4], options = writes and o}
-  if not o[1] then
+  if o[1] ~= 'desc' and o[1] ~= 'asc' then -- another hash, such as part m, may have a field order
+    b.ranks = nil
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
     end

@@ -11,9 +11,9 @@ local function on_keys(b, command, ...)
   end
 end
 
--- get_options reads the arguments of put_options. A board that only legacy calls use has none.
+-- get_options reads the arguments of put_options.
 local function get_options(b)
-  return b.info and redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
+  return redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
 end
 
 -- put_options writes the options of a board.
@@ -70,12 +70,7 @@ local function put(b, member, score, old, name)
 end
 
 local function put_meta(b, member, text)
-  if b.info then
-    redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
-  else
-    redis.call('HSET', b.old_meta, member, text)
-    protect(b.old_meta)
-  end
+  redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
 end
 
 -- take_out removes rows (stored name, score, ...) with all that belongs to them and returns the members.
@@ -90,7 +85,7 @@ local function take_out(b, rows)
     count_score(b, score_of_text(rows[i + 1]), -1)
   end
   if #names > 0 then redis.call('ZREM', b.z, unpack(names)) end
-  if #fields > 0 and b.info then redis.call('HDEL', b.info, unpack(fields)) end
+  if #fields > 0 then redis.call('HDEL', b.info, unpack(fields)) end
   if #fields > 0 then remove_from_parts(b, members) end
   return members
 end
@@ -108,10 +103,8 @@ end
 
 -- limits adds the options that only a submission needs, and the number of members. It returns an error if the board cannot take op.
 local function limits(b, op)
-  local o = b.options or b.info and all_options(b.info) or {}
-  local stored = tonumber(o[6]) or 0 -- a legacy call passes a cap of its own
-  b.cap, b.expire_at, b.total = b.cap or stored, tonumber(o[7]) or 0, board_total(b)
-  if (op == 'incr' or op == 'worst') and (b.cap > 0 or stored > 0) then
+  b.cap, b.expire_at, b.total = tonumber(b.options[6]) or 0, tonumber(b.options[7]) or 0, board_total(b)
+  if (op == 'incr' or op == 'worst') and b.cap > 0 then
     return refuse_capped(b, 'op ' .. op)
   end
 end

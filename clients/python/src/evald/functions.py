@@ -6614,7 +6614,7 @@ end
 --   m  BOARD:meta                     member to metadata; what info has is newer
 --   d  BOARD:distinct, BOARD:counts   the distinct scores, and how many members have each
 --   f  BOARD:stamps                   member to the name it is stored under; field '' is the sequence
--- Only legacy code builds names of keys. They have the board's hash tag.
+-- Only this file builds names of keys. They have the board's hash tag.
 
 -- sibling returns the key with that suffix if the board has a name as clients make them, and the caller can read
 -- a hash there.
@@ -6652,7 +6652,7 @@ end
 
 -- legacy_metadata reads the fields m:<member> of info, and from part m what info lacks.
 local function legacy_metadata(b, fields)
-  local texts = b.info and redis.call('HMGET', b.info, unpack(fields)) or {}
+  local texts = redis.call('HMGET', b.info, unpack(fields))
   for i = 1, #fields do
     texts[i] = texts[i] or redis.call('HGET', b.old_meta, string.sub(fields[i], 3))
   end
@@ -6667,20 +6667,11 @@ local function remove_from_parts(b, members)
   end
 end
 
--- legacy_archive returns an archive with the layout of the live board. named has the keys that the call names.
-local function legacy_archive(live, named)
-  local b = {z = named.z, high = live.high, first = live.first}
-  b.info = live.info and (named.info or b.z .. ':info')
-  b.old_meta = live.old_meta and (named.old_meta or b.z .. ':meta')
-  b.stamps = live.stamps and (named.stamps or b.z .. ':stamps')
-  b.counts = live.counts and (named.counts or b.z .. ':counts')
-  if live.scores then
-    local same_kind = not named.counts == not live.counts
-    b.scores = same_kind and named.scores or b.z .. (live.counts and ':distinct' or ':scores')
-  end
-  attach_parts(b, live.parts or '')
-  b.parts = live.parts
-  return b
+-- refuse_old_call returns an error for a read that passes the board's options, as those of the first release did, with the
+-- order in args[at]. It would take them for members. Every other such call fails on its arguments, or with NOBOARD.
+local function refuse_old_call(b, args, at)
+  if b.ranks or args[at] ~= 'desc' and args[at] ~= 'asc' or string.match(b.info, ':info$') then return nil end
+  return needs(not string.match(args[1], '^m?d?f?$'), 'a call takes no options: give them to lb_create, and pass the keys board info')
 end
 
 -- A board is a sorted set of member to score, and a hash info with what a sorted set lacks:
@@ -6690,7 +6681,7 @@ end
 --                                        sequence number, so that the sorted set itself breaks ties by time
 --   c:<score>                            with dense ranks: how many members have that score
 -- Dense ranks need a third key: scores, a sorted set of the distinct scores.
--- A board of the first release has further keys, and parts in info names them: see legacy/layout.lua.
+-- A board of the first release has further keys, and parts in info names them: see layout.lua.
 
 local STAMP = 17 -- length of the sequence number and the colon
 
@@ -6702,14 +6693,14 @@ end
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
 -- an error reply. A board that was never made is empty to a reader, and has no ranks.
 local function open_board(keys, at, writes)
-  if keys.opened then return keys.opened[at], keys.size end -- a legacy call
   local z, info = keys[at], keys[at + 1]
   if not info then
     return nil, needs(false, 'keys: board info, and scores if its ranks are dense')
   end
   local o = writes and all_options(info) or redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
   local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4], options = writes and o}
-  if not o[1] then
+  if o[1] ~= 'desc' and o[1] ~= 'asc' then -- another hash, such as part m, may have a field order
+    b.ranks = nil
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
     end
@@ -6867,9 +6858,9 @@ local function on_keys(b, command, ...)
   end
 end
 
--- get_options reads the arguments of put_options. A board that only legacy calls use has none.
+-- get_options reads the arguments of put_options.
 local function get_options(b)
-  return b.info and redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
+  return redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
 end
 
 -- put_options writes the options of a board.
@@ -6926,12 +6917,7 @@ local function put(b, member, score, old, name)
 end
 
 local function put_meta(b, member, text)
-  if b.info then
-    redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
-  else
-    redis.call('HSET', b.old_meta, member, text)
-    protect(b.old_meta)
-  end
+  redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
 end
 
 -- take_out removes rows (stored name, score, ...) with all that belongs to them and returns the members.
@@ -6946,7 +6932,7 @@ local function take_out(b, rows)
     count_score(b, score_of_text(rows[i + 1]), -1)
   end
   if #names > 0 then redis.call('ZREM', b.z, unpack(names)) end
-  if #fields > 0 and b.info then redis.call('HDEL', b.info, unpack(fields)) end
+  if #fields > 0 then redis.call('HDEL', b.info, unpack(fields)) end
   if #fields > 0 then remove_from_parts(b, members) end
   return members
 end
@@ -6964,10 +6950,8 @@ end
 
 -- limits adds the options that only a submission needs, and the number of members. It returns an error if the board cannot take op.
 local function limits(b, op)
-  local o = b.options or b.info and all_options(b.info) or {}
-  local stored = tonumber(o[6]) or 0 -- a legacy call passes a cap of its own
-  b.cap, b.expire_at, b.total = b.cap or stored, tonumber(o[7]) or 0, board_total(b)
-  if (op == 'incr' or op == 'worst') and (b.cap > 0 or stored > 0) then
+  b.cap, b.expire_at, b.total = tonumber(b.options[6]) or 0, tonumber(b.options[7]) or 0, board_total(b)
+  if (op == 'incr' or op == 'worst') and b.cap > 0 then
     return refuse_capped(b, 'op ' .. op)
   end
 end
@@ -7008,137 +6992,6 @@ end
 
 local function needs_op(op)
   return needs(op == 'set' or op == 'best' or op == 'worst' or op == 'incr', 'op must be set, best, worst or incr')
-end
-
--- A call of the first release passes the board's options. Its first argument names the parts: - or letters of mdf.
-
--- is_info tells today's call for a member called m or f from a legacy call.
-local function is_info(key)
-  if not key or string.match(key, ':meta$') then return false end
-  if string.match(key, ':info$') then return true end
-  local o = redis.pcall('HMGET', key, 'order', 'ties', 'expire_at')
-  return (o[1] == 'desc' or o[1] == 'asc') and (o[2] == 'name' or o[2] == 'first') and o[3]
-end
-
--- open_legacy opens the board at keys[at]. If it has been through lb_create, it uses the keys that today's calls use.
-local function open_legacy(keys, at, parts, o)
-  local z = keys[at]
-  local info = sibling(z, ':info')
-  local b = info and redis.call('HEXISTS', info, 'ties') == 1 and open_board({z, info, z .. ':scores'}, 1) or {z = z}
-  if string.match(parts, 'm') then
-    at = at + 1
-    b.old_meta, b.meta = keys[at], true
-  end
-  if string.match(parts, 'd') then
-    if not b.scores then b.scores, b.counts = keys[at + 1], keys[at + 2] end
-    at = at + 2
-  end
-  if string.match(parts, 'f') and not b.first then b.stamps, b.first = keys[at + 1], true end
-  check_parts(b)
-  b.high, b.ranks, b.cap = o.order == 'desc', o.mode, o.cap
-  return b
-end
-
--- take_options separates the options from the arguments that today's call has too.
-local function take_options(args, form)
-  local o, rest = {order = 'desc', mode = 'ordinal', cap = 0, expire_at = 0}, {}
-  for i = 2, #args do
-    if o[form[i - 1] or ''] then o[form[i - 1]] = args[i] else rest[#rest + 1] = args[i] end
-  end
-  o.cap, o.expire_at = whole(o.cap, 0, 1000000000), whole(o.expire_at, 0, MAX_INT)
-  local bad = needs(o.order == 'desc' or o.order == 'asc', 'order must be desc or asc')
-    or needs(o.mode == 'ordinal' or o.mode == 'competition' or o.mode == 'dense' and string.match(args[1], 'd'),
-      'mode must be ordinal, competition or, with part d, dense')
-    or needs(o.cap, 'cap must be a whole number from 0 to 1000000000')
-    or needs(o.expire_at and (o.expire_at == 0 or o.expire_at > now_ms()), 'expire_at must be 0 or a time to come')
-  return o, rest, bad
-end
-
--- forward runs a legacy call. form names the arguments after parts, and form.rows is where the reply's rows begin.
-local function forward(run, keys, args, form)
-  local parts = args[1]
-  local size = parts == '-' and 1 or 1 + #parts + (string.match(parts, 'd') and 1 or 0)
-  local fits = #keys == size or form.several and #keys % size == 0
-  if not fits or #args <= (form.least or #form) or is_info(keys[2]) then return run(keys, args) end
-  local o, rest, bad = take_options(args, form)
-  bad = bad or needs(not rest[form.meta or 0] or string.match(parts, 'm'), 'meta_value needs part m')
-  if bad then return bad end
-  local boards, seen = {opened = {}, size = 2}, {}
-  for at = 1, #keys do
-    if seen[keys[at]] then return needs(false, 'a key is named twice') end
-    seen[keys[at]] = true
-  end
-  for at = 1, #keys, size do
-    local n = #boards + 1
-    boards.opened[n], boards[n], boards[n + 1] = open_legacy(keys, at, parts, o), n, n + 1 -- today's number of keys
-  end
-  local reply = run(boards, rest)
-  if type(reply) ~= 'table' or reply.err then return reply end
-  if o.expire_at > 0 and (form.several or reply[1] == 1) then
-    for at = 1, #boards, 2 do on_keys(boards.opened[at], 'PEXPIREAT', int(o.expire_at), 'NX') end
-  end
-  if not form.rows or string.match(parts, 'm') then return reply end
-  local narrow = {}
-  for i = 1, #reply do
-    if i < form.rows or (i - form.rows) % 4 < 3 then narrow[#narrow + 1] = reply[i] end
-  end
-  return narrow
-end
-
-local function legacy_lb_around(run, keys, args)
-  return forward(run, keys, args, {'member', 'before', 'after', 'order', 'mode', rows = 3})
-end
-
-local function legacy_lb_by_score(run, keys, args)
-  return forward(run, keys, args, {'order', 'mode', 'min', 'max', 'limit', rows = 2})
-end
-
-local function legacy_lb_merge(run, keys, args)
-  return forward(run, keys, args, {'order', 'aggregate', 'weight', several = true})
-end
-
-local function legacy_lb_page(run, keys, args)
-  return forward(run, keys, args, {'order', 'mode', 'offset', 'count', rows = 2})
-end
-
-local function legacy_lb_percentile(run, keys, args)
-  return forward(run, keys, {'-', args[1], args[2]}, {'order', 'score'})
-end
-
-local function legacy_lb_rank(run, keys, args)
-  return forward(run, keys, args, {'member', 'order', 'mode'})
-end
-
-local function legacy_lb_ranks_for(run, keys, args)
-  return forward(run, keys, args, {'order', 'mode', 'member'})
-end
-
-local function legacy_lb_remove(run, keys, args)
-  return forward(run, keys, args, {'member'})
-end
-
-local function legacy_lb_rollover(run, keys, args)
-  return forward(run, keys, args, {'expire', 'top', 'order', least = 1, several = true})
-end
-
-local function legacy_lb_score_at(run, keys, args)
-  return forward(run, keys, {'-', args[1], args[2]}, {'order', 'percentile'})
-end
-
-local function legacy_lb_submit(run, keys, args)
-  return forward(run, keys, args, {'member', 'score', 'op', 'order', 'cap', 'expire_at', meta = 4})
-end
-
-local function legacy_lb_submit_many(run, keys, args)
-  return forward(run, keys, args, {'op', 'order', 'cap', 'expire_at', several = true})
-end
-
-local function legacy_lb_top(run, keys, args)
-  return forward(run, keys, args, {'order', 'mode', 'count', rows = 2})
-end
-
-local function legacy_lb_trim(run, keys, args)
-  return forward(run, keys, args, {'order', 'keep', 'limit'})
 end
 
 -- What the locks kept in one string have in common.
@@ -7208,7 +7061,6 @@ redis.register_function{
   description = \"Read a member's row and the rows ranked just above and below it.\",
   flags = {'no-writes'},
   callback = part('lb_around', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_around numkeys board info [scores] member before after [fill]') end
 
 local member, before, after, fill = ARGV[1], whole(ARGV[2], 0, 500), whole(ARGV[3], 0, 499), whole(ARGV[4] or 1, 0, 1)
@@ -7217,6 +7069,8 @@ local bad = needs_text(member, 'member') or needs(before, 'before must be a whol
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 5)
+if bad then return bad end
 
 local total = board_total(b)
 local score, name = find(b, member)
@@ -7230,9 +7084,6 @@ if fill == 1 then
   to = math.min(total - 1, from + before + after)
 end
 return add_rows(b, {total, place - from}, range(b, from, to), from)
-end
-if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_around(current, KEYS, ARGV)
 end),
 }
 
@@ -7290,7 +7141,6 @@ redis.register_function{
   description = \"Read the members whose score is in a range, best first.\",
   flags = {'no-writes'},
   callback = part('lb_by_score', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_by_score numkeys board info [scores] min max limit') end
 
 local min, max, limit = score_of_text(ARGV[1]), score_of_text(ARGV[2]), whole(ARGV[3], 1, MAX_BATCH)
@@ -7307,9 +7157,6 @@ local first = b.high and redis.call('ZREVRANGEBYSCORE', b.z, show(max), show(min
   or redis.call('ZRANGEBYSCORE', b.z, show(min), show(max), 'LIMIT', 0, 1)
 local from = redis.call(b.high and 'ZREVRANK' or 'ZRANK', b.z, first[1])
 return add_rows(b, {found}, range(b, from, from + math.min(limit, found) - 1), from)
-end
-if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_by_score(current, KEYS, ARGV)
 end),
 }
 
@@ -7423,7 +7270,6 @@ redis.register_function{
   description = \"Replace a leaderboard's members with the weighted union of other leaderboards, keeping its options and its cap.\",
   flags = {},
   callback = part('lb_merge', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_merge numkeys boards... aggregate weights...') end
 
 -- defined turns nan into 0, as ZUNIONSTORE does, and minus zero too.
@@ -7469,7 +7315,7 @@ bad = needs(#sources > 0 and #sources == #weights and at == #KEYS + 1, 'the keys
 if bad then return bad end
 for i, b in ipairs(sources) do
   local best = b.high == (weights[i] > 0) and 'max' or 'min'
-  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and b.info and (tonumber(all_options(b.info)[6]) or 0) > 0 then
+  if #sources > 1 and weights[i] ~= 0 and aggregate ~= best and (tonumber(all_options(b.info)[6]) or 0) > 0 then
     return refuse_capped(b, 'aggregate ' .. aggregate)
   end
 end
@@ -7479,8 +7325,8 @@ end
 
 local o = get_options(dest)
 on_keys(dest, 'DEL')
-if o then put_options(dest, unpack(o)) end
-local names, scores, meta, cap = {}, {}, {}, o and tonumber(o[4]) or 0
+put_options(dest, unpack(o))
+local names, scores, meta, cap = {}, {}, {}, tonumber(o[4]) or 0
 if plain then
   local args = {}
   for i = 1, #sources do args[i] = sources[i].z end
@@ -7519,11 +7365,8 @@ else
     if meta[names[i]] then put_meta(dest, names[i], meta[names[i]]) end
   end
 end
-if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
+if o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total
-end
-if not (#ARGV >= 2 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_merge(current, KEYS, ARGV)
 end),
 }
 
@@ -7549,7 +7392,6 @@ redis.register_function{
   description = \"Read one page of a leaderboard, by offset and count.\",
   flags = {'no-writes'},
   callback = part('lb_page', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_page numkeys board info [scores] offset count') end
 
 local offset, count = whole(ARGV[1], 0, MAX_INT - 1000), whole(ARGV[2], 1, MAX_BATCH)
@@ -7560,9 +7402,6 @@ local b, err = only_board(KEYS)
 if not b then return err end
 
 return add_rows(b, {board_total(b)}, range(b, offset, offset + count - 1), offset)
-end
-if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_page(current, KEYS, ARGV)
 end),
 }
 
@@ -7585,7 +7424,6 @@ redis.register_function{
   description = \"Compute the percentile of any score, without submitting it.\",
   flags = {'no-writes'},
   callback = part('lb_percentile', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_percentile numkeys board info [scores] score') end
 
 local score = score_of_text(ARGV[1])
@@ -7601,9 +7439,6 @@ if not b.high then
   better, worse = worse, better
 end
 return {total == 0 and 10000 or math.floor(10000 * worse / total), better, total}
-end
-if not (#KEYS == 1) then return current(KEYS, ARGV) end
-return legacy_lb_percentile(current, KEYS, ARGV)
 end),
 }
 
@@ -7627,7 +7462,6 @@ redis.register_function{
   description = \"Read a member's rank, score and percentile.\",
   flags = {'no-writes'},
   callback = part('lb_rank', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_rank numkeys board info [scores] member') end
 
 local member = ARGV[1]
@@ -7635,6 +7469,8 @@ local bad = needs_text(member, 'member')
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 3)
+if bad then return bad end
 
 local total = board_total(b)
 local score, name = find(b, member)
@@ -7643,9 +7479,6 @@ if not score then
 end
 local shown = show(score)
 return {rank_of(b, name, score, b.ranks, shown), shown, total, share_beaten(b, shown, total)}
-end
-if not (#ARGV >= 4 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_rank(current, KEYS, ARGV)
 end),
 }
 
@@ -7667,13 +7500,14 @@ redis.register_function{
   description = \"Read the ranks and scores of several members, such as a player's friends.\",
   flags = {'no-writes'},
   callback = part('lb_ranks_for', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_ranks_for numkeys board info [scores] members...') end
 
 local bad = needs(#ARGV <= MAX_BATCH, 'members: 1 to 1000')
 if bad then return bad end
 local b, err = only_board(KEYS)
 if not b then return err end
+bad = refuse_old_call(b, ARGV, 2)
+if bad then return bad end
 
 local reply = {}
 for i = 1, #ARGV do
@@ -7682,9 +7516,6 @@ for i = 1, #ARGV do
   reply[2 * i] = score and show(score) or false
 end
 return reply
-end
-if not (#ARGV >= 2 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_ranks_for(current, KEYS, ARGV)
 end),
 }
 
@@ -7706,7 +7537,6 @@ redis.register_function{
   description = \"Remove members and their metadata.\",
   flags = {'allow-oom'},
   callback = part('lb_remove', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_remove numkeys board info [scores] members...') end
 
 local bad = needs(#ARGV <= MAX_BATCH, 'members: 1 to 1000')
@@ -7725,9 +7555,6 @@ for i = 1, #ARGV do
   end
 end
 return #take_out(b, rows)
-end
-if not (#ARGV >= 2 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_remove(current, KEYS, ARGV)
 end),
 }
 
@@ -7751,7 +7578,6 @@ redis.register_function{
   description = \"End a season: move a leaderboard's members to an archive, and leave it empty with the same options.\",
   flags = {},
   callback = part('lb_rollover', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_rollover numkeys boards... expire [top]') end
 
 local expire, top = whole(ARGV[1], 0, MAX_MS), whole(ARGV[2] or 0, 0, MAX_BATCH)
@@ -7764,9 +7590,9 @@ bad = needs(#KEYS == 2 * size, 'keys: those of the live board, and as many for t
 if bad then return bad end
 
 local archive = {z = KEYS[size + 1], info = KEYS[size + 2], scores = live.scores and KEYS[6], high = live.high, first = live.first}
-if KEYS.opened or live.parts then archive = legacy_archive(live, KEYS.opened and KEYS.opened[size + 1] or archive) end
+if live.parts then attach_parts(archive, live.parts) end
 local total, archived = board_total(live), board_total(archive)
-if archive.info then redis.call('HLEN', archive.info) end
+redis.call('HLEN', archive.info)
 if total == 0 then
   return {0, archived}
 end
@@ -7794,16 +7620,11 @@ else
   end
 end
 local ends = expire > 0 and now_ms() + expire or 0
-if o then
-  put_options(live, unpack(o))
-  if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
-  put_options(archive, o[1], o[2], o[3], o[4], ends)
-end
-if o or ends > 0 then expire_board(archive, ends) end
+put_options(live, unpack(o))
+if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
+put_options(archive, o[1], o[2], o[3], o[4], ends)
+expire_board(archive, ends)
 return {1, total}
-end
-if not (#ARGV >= 2 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_rollover(current, KEYS, ARGV)
 end),
 }
 
@@ -7824,7 +7645,6 @@ redis.register_function{
   description = \"Read the score at a percentile, interpolating linearly between adjacent members.\",
   flags = {'no-writes'},
   callback = part('lb_score_at', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_score_at numkeys board info [scores] percentile') end
 
 local bp = whole(ARGV[1], 0, 10000)
@@ -7850,9 +7670,6 @@ elseif x == -y and math.abs(x) == math.huge then
   return show(part < 0.5 and x or part > 0.5 and y or 0)
 end
 return show(x * (1 - part) + y * part) -- one is infinite, or their difference overflows
-end
-if not (#KEYS == 1) then return current(KEYS, ARGV) end
-return legacy_lb_score_at(current, KEYS, ARGV)
 end),
 }
 
@@ -7882,7 +7699,6 @@ redis.register_function{
   description = \"Submit a score, and return the member's new and previous rank.\",
   flags = {},
   callback = part('lb_submit', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_submit numkeys board info [scores] member score [op] [meta]') end
 
 local member, score, op, meta = ARGV[1], score_of_text(ARGV[2]), ARGV[3] or 'best', ARGV[4]
@@ -7901,9 +7717,6 @@ if applied then
   if meta and name then put_meta(b, member, meta) end
 end
 return {applied and 1 or 0, show(stands), rank, prev, b.total}
-end
-if not (#ARGV >= 5 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_submit(current, KEYS, ARGV)
 end),
 }
 
@@ -7928,7 +7741,6 @@ redis.register_function{
   description = \"Submit up to 1000 scores atomically to one or more leaderboards, such as a daily, a weekly and an all-time one.\",
   flags = {},
   callback = part('lb_submit_many', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 1 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_submit_many numkeys boards... op board member score [board member score ...]') end
 
 local op, at, boards = ARGV[1], 1, {}
@@ -7964,9 +7776,6 @@ for i = 1, #rows do
   reply[i] = submit(rows[i][1], rows[i][2], rows[i][3], op, false) and 1 or 0
 end
 return reply
-end
-if not (#ARGV >= 2 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_submit_many(current, KEYS, ARGV)
 end),
 }
 
@@ -7991,7 +7800,6 @@ redis.register_function{
   description = \"Read the highest-ranked rows of a leaderboard.\",
   flags = {'no-writes'},
   callback = part('lb_top', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_top numkeys board info [scores] [count]') end
 
 local count = whole(ARGV[1] or 10, 1, MAX_BATCH)
@@ -8001,9 +7809,6 @@ local b, err = only_board(KEYS)
 if not b then return err end
 
 return add_rows(b, {board_total(b)}, range(b, 0, count - 1), 0)
-end
-if not (#ARGV >= 4 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_top(current, KEYS, ARGV)
 end),
 }
 
@@ -8028,7 +7833,6 @@ redis.register_function{
   description = \"Remove the lowest-ranked members and their metadata, down to a maximum size or a score threshold.\",
   flags = {'allow-oom'},
   callback = part('lb_trim', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS < 2 or #KEYS > 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_trim numkeys board info [scores] keep limit [bound]') end
 
 local keep, limit, bound = whole(ARGV[1], -1, MAX_INT), whole(ARGV[2], 1, MAX_BATCH), ARGV[3] and score_of_text(ARGV[3])
@@ -8050,9 +7854,6 @@ for i = 1, #rows, 2 do
 end
 local members = take_out(b, drop)
 return {#members, unpack(members)}
-end
-if not (#ARGV >= 4 and (ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))) then return current(KEYS, ARGV) end
-return legacy_lb_trim(current, KEYS, ARGV)
 end),
 }
 
@@ -8295,17 +8096,6 @@ local function create_session(keys, args, first, grace)
   return reply
 end
 
--- The first release took the index before the session, and gave the reason of a refusal as a word.
-
-local function legacy_sess_create(run, keys, args)
-  local index_first = not string.find(keys[1], args[1], 1, true)
-    or string.find(keys[1], 'idx$') and string.sub(keys[2], -#args[1]) == args[1]
-  if #keys ~= 2 or not index_first then return run(keys, args) end
-  local reply = run({keys[2], keys[1]}, args)
-  if reply.err or reply[1] == 1 then return reply end
-  return {0, reply[1] == 0 and 'LIMIT' or 'EXISTS'}
-end
-
 -- In evald, redis.require('session') gives other code the functions below, by name.
 local parts = {}
 
@@ -8371,13 +8161,14 @@ redis.register_function{
   description = \"Create a session. If the user is at the session limit, evict other sessions or refuse, according to the policy.\",
   flags = {},
   callback = part('sess_create', function(KEYS, ARGV)
-local function current(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_create 2 sess idx sid idle abs max policy [name value ...]') end
 
-return create_session(KEYS, ARGV, 6)
+local sess, idx, sid = KEYS[1], KEYS[2], ARGV[1]
+if sid ~= '' and string.sub(sess, -#sid) ~= sid then -- with the keys exchanged, the session would be stored in the index's key
+  local exchanged = not string.find(sess, sid, 1, true) or string.find(sess, 'idx$') and string.sub(idx, -#sid) == sid
+  if exchanged then return needs(false, 'keys: first the session, whose key contains the sid, and then the index') end
 end
-if not (KEYS[2] and ARGV[1] and string.sub(KEYS[1], -#ARGV[1]) ~= ARGV[1]) then return current(KEYS, ARGV) end
-return legacy_sess_create(current, KEYS, ARGV)
+return create_session(KEYS, ARGV, 6)
 end),
 }
 

@@ -133,12 +133,7 @@ class Board:
                 raise
         keys, found = await self._locate()
         if not found.order if found else adds_score:
-            try:
-                await self._create(keys, found, replace=False)
-            except ResponseError as error:
-                if "BADARG wrong number" not in str(error):
-                    raise
-                await self._create(keys, found)  # a library before 0.6.0, which this user may not upgrade
+            await self._create(keys, found, replace=False)
         return await self._checked(call)
 
     async def _create(self, keys: _Keys, found: functions.LbInspect | None, replace: bool | None = None) -> None:

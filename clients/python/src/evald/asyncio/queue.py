@@ -5,7 +5,7 @@ from datetime import datetime, timezone
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from redis.exceptions import NoPermissionError, ResponseError
+from redis.exceptions import NoPermissionError
 
 from evald._keys import tagged
 from evald.asyncio._wake import Listener
@@ -130,13 +130,11 @@ class Queue:
         _check(job, (await self._waking(call)).taken)
 
     async def _waking(self, call: Callable[..., Awaitable[T]]) -> T:
-        """Calls with the wake key. If an older library or an ACL rule refuses it, nothing has run: it is left out."""
+        """Calls with the wake key. If an ACL rule refuses it, nothing has run: it is left out."""
         try:
             return await call(**self._keys, wake=self._wake)
-        except ResponseError as error:
-            if not isinstance(error, NoPermissionError) and not str(error).startswith("BADARG"):
-                raise
-        return await call(**self._keys)
+        except NoPermissionError:
+            return await call(**self._keys)
 
 
 def _check(job: Job, held: bool) -> None:

@@ -2,7 +2,7 @@
 --   m  BOARD:meta                     member to metadata; what info has is newer
 --   d  BOARD:distinct, BOARD:counts   the distinct scores, and how many members have each
 --   f  BOARD:stamps                   member to the name it is stored under; field '' is the sequence
--- Only legacy code builds names of keys. They have the board's hash tag.
+-- Only this file builds names of keys. They have the board's hash tag.
 
 -- sibling returns the key with that suffix if the board has a name as clients make them, and the caller can read
 -- a hash there.
@@ -40,7 +40,7 @@ end
 
 -- legacy_metadata reads the fields m:<member> of info, and from part m what info lacks.
 local function legacy_metadata(b, fields)
-  local texts = b.info and redis.call('HMGET', b.info, unpack(fields)) or {}
+  local texts = redis.call('HMGET', b.info, unpack(fields))
   for i = 1, #fields do
     texts[i] = texts[i] or redis.call('HGET', b.old_meta, string.sub(fields[i], 3))
   end
@@ -55,18 +55,9 @@ local function remove_from_parts(b, members)
   end
 end
 
--- legacy_archive returns an archive with the layout of the live board. named has the keys that the call names.
-local function legacy_archive(live, named)
-  local b = {z = named.z, high = live.high, first = live.first}
-  b.info = live.info and (named.info or b.z .. ':info')
-  b.old_meta = live.old_meta and (named.old_meta or b.z .. ':meta')
-  b.stamps = live.stamps and (named.stamps or b.z .. ':stamps')
-  b.counts = live.counts and (named.counts or b.z .. ':counts')
-  if live.scores then
-    local same_kind = not named.counts == not live.counts
-    b.scores = same_kind and named.scores or b.z .. (live.counts and ':distinct' or ':scores')
-  end
-  attach_parts(b, live.parts or '')
-  b.parts = live.parts
-  return b
+-- refuse_old_call returns an error for a read that passes the board's options, as those of the first release did, with the
+-- order in args[at]. It would take them for members. Every other such call fails on its arguments, or with NOBOARD.
+local function refuse_old_call(b, args, at)
+  if b.ranks or args[at] ~= 'desc' and args[at] ~= 'asc' or string.match(b.info, ':info$') then return nil end
+  return needs(not string.match(args[1], '^m?d?f?$'), 'a call takes no options: give them to lb_create, and pass the keys board info')
 end
