@@ -8,9 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/reserved"
 	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"

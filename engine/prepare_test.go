@@ -10,7 +10,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/testutil/testtier"

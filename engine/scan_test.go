@@ -14,7 +14,8 @@ import (
 
 // withSecret returns the empty keyspace of a store with this secret and format.
 func withSecret(secret uint64, newest byte) *engine.Keyspace {
-	ks := format(newest)
+	ks := withMedium(true)
+	ks.MaxFormat = newest
 	ks.NewLoader().UseSecret(secret)
 	return ks
 }

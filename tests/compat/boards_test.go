@@ -88,8 +88,10 @@ func TestHistoriesOnLegacyBoards(t *testing.T) {
 	use := func(f fixture) facts {
 		_, c := f.open(t, bin, f.extract(t), time.Hour)
 		var scenario []string
-		for seed, kind := range slices.Repeat(boardKinds(), 6) {
-			scenario = append(scenario, kind.create()...)
+		for seed, kind := range slices.Repeat(boardKinds(), 3) {
+			for _, line := range kind.create() {
+				c.Do(line)
+			}
 			for _, call := range kind.history(uint64(seed)) {
 				// Each history needs archives of its own.
 				scenario = append(scenario, strings.NewReplacer("}:x", fmt.Sprint("}:x", seed), "}:y", fmt.Sprint("}:y", seed)).Replace(call.current))

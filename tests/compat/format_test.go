@@ -63,7 +63,7 @@ func wantNewRows(c *proctest.Conn) {
 	c.WantMatch(`\nstore_format:1[01]\r`, "INFO persistence")
 }
 
-func TestOldGroupIsRaisedWhileAMemberIsDown(t *testing.T) {
+func TestUpgradeOfAnOldGroupWithAMemberDown(t *testing.T) {
 	for _, old := range oldBinaries(t, "9d09ff5", "60d6ef6c") {
 		installed := install(t, filepath.Join(t.TempDir(), "evald"), old)
 		c := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
@@ -96,7 +96,7 @@ func TestOldGroupIsRaisedWhileAMemberIsDown(t *testing.T) {
 	}
 }
 
-func TestOldShardsAreRaisedWhileAMachineIsDown(t *testing.T) {
+func TestUpgradeOfOldShardsWithAMachineDown(t *testing.T) {
 	for _, old := range oldBinaries(t, "396e59e4", "60d6ef6c") {
 		installed := install(t, filepath.Join(t.TempDir(), "evald"), old)
 		s := proctest.StartShards(t, installed, 2, 3, proctest.DefaultTimeouts)
@@ -118,6 +118,22 @@ func TestOldShardsAreRaisedWhileAMachineIsDown(t *testing.T) {
 		writeNewRows(restart(0, 1))
 		wantNewRows(restart(1, 2)) // machine 2 still has the old format
 	}
+}
+
+// A new node that wins an election among older ones must not raise the format, which would stop them.
+func TestRollingUpgradeFrom060IsRefused(t *testing.T) {
+	installed := install(t, filepath.Join(t.TempDir(), "evald"), oldBinaries(t, "60d6ef6c")[0])
+	c, current := proctest.StartCluster(t, installed, 3, proctest.DefaultTimeouts), proctest.Build(t)
+	c.DialLeader(t).Do("SET k kept")
+	upgraded := (c.Leader(t) + 1) % 3
+	c.Nodes[upgraded].Kill()
+	install(t, installed, current)
+	c.Start(t, upgraded, "--set", "replica-priority=1")
+	c.Nodes[upgraded].AwaitLog(t, "a rolling upgrade starts from 0.7.0")
+	c.Nodes[upgraded].Kill()
+	leader := c.DialLeader(t)
+	leader.Want("kept", "GET k")
+	leader.WantMatch(`\nstore_format:9\r`, "INFO persistence")
 }
 
 // 0.3.0 accepts cluster-port without effect, so its nodes have the default peer port.

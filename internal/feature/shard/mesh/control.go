@@ -152,10 +152,8 @@ func (m *Mesh) askSeed(ctx context.Context, seed topo.Peer) (answer, error) {
 		return answer{Refusal: fmt.Sprintf("shard 0 is at %s and this shard at %s, so one cannot reach the other: "+
 			"use --addr or cluster-announce-ip to replace the loopback address", leader.Host, o.Node.Host)}, nil
 	}
-	for _, s := range t.Topology().Shards {
-		if err := s.CheckFormat(); err != nil {
-			return a, err
-		}
+	if err := t.CheckFormat(0); err != nil {
+		return a, err
 	}
 	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset, Format: storeformat.Current}
 	if o.Admission != nil {

@@ -85,6 +85,7 @@ func TestEnroll(t *testing.T) {
 		{Enrollment{Group: "x", Claim: &Claim{"d", 1, 5}}, "another cluster"},
 		{Enrollment{Group: "x", Claim: &Claim{"c", 2, 5}}, "already running"},
 	} {
+		c.q.Format = 10
 		next, err := table.Enroll(r, c.q, func(n int) bool { return n == 2 })
 		if got := fmt.Sprintf("=%d %v", next.Find(c.q.Group), err); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s, want %s", c.q, got, c.want)
