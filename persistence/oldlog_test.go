@@ -26,6 +26,8 @@ func oldStore(t *testing.T, version byte) (*crashfs.FS, [32]byte) {
 	if err := errors.Join(s.db.Set(formatRow, []byte{version}, pebble.NoSync), s.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
+	ks.RaiseFormat()
+	ks.EncodeTurn(&enginetest.Rows{}) // an old log has no format row
 	w := enginetest.NewWorkload(ks, 4)
 	for range 30 {
 		w.Turn()

@@ -352,6 +352,9 @@ func (c *core) appending(m *raftpb.Message) {
 		}
 		if c.first == 0 {
 			c.first = e.GetIndex()
+			if !c.quorumReported() {
+				c.ask() // for the reports, without waiting for the next heartbeat
+			}
 		}
 		if turn, own := ownTurn(e, c.id); own && c.leads() {
 			c.lead.flights = append(c.lead.flights, flight{index: e.GetIndex(), turn: turn, bytes: len(e.GetData()), began: c.now})
@@ -380,7 +383,7 @@ func (c *core) finished(now int64, m *raftpb.Message) {
 
 // elected reports whether this node leads, and its log holds everything committed by leaders before.
 func (c *core) elected() bool {
-	return c.state == raft.StateLeader && c.first != 0 && c.readable >= c.first
+	return c.state == raft.StateLeader && c.first != 0 && c.readable >= c.first && (c.lead.term == c.term || c.quorumReported())
 }
 
 // offersLead reports whether the server may lead, or leads. If this node has lost the lead and won it again, the server must

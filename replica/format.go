@@ -17,7 +17,7 @@ type formatReport struct {
 }
 
 // refusesOutdated reports whether m is the response of a member that cannot read storeformat.Minimum, and must be dropped. Such a member
-// counts as down. So a leader whose quorum depends on it never serves, and never raises the store to a format that would stop it.
+// counts as down.
 func (c *core) refusesOutdated(m *raftpb.Message) bool {
 	from := m.GetFrom()
 	switch m.GetType() {
@@ -36,6 +36,18 @@ func (c *core) refusesOutdated(m *raftpb.Message) bool {
 		return true
 	}
 	return false
+}
+
+// quorumReported reports whether a majority of the voters is known to read storeformat.Minimum. A leader serves only then, because its
+// first write raises an older store to that format, at which the older members would stop.
+func (c *core) quorumReported() bool {
+	n := 0
+	for _, id := range c.members.Voters {
+		if id == c.id || c.formats[id].format >= storeformat.Minimum {
+			n++
+		}
+	}
+	return n > len(c.members.Voters)/2
 }
 
 // commonFormat returns the newest store format that all members read, learners included. It is 0 while one of them is

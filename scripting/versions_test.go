@@ -119,8 +119,8 @@ func TestVersions(t *testing.T) {
 			t.Fatalf("step %d, %q on a follower: the function says %q, want %q; versions %s, want %s", i, step.call, price, step.price, got, step.versions)
 		}
 	}
-	if got := len(stored); got != 3 {
-		t.Errorf("%d rows are left, want those of a library, its version and the keyspace", got)
+	if got := len(stored); got != 4 {
+		t.Errorf("%d rows are left, want those of a library, its version, the keyspace and its format", got)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestVersionsAreBounded(t *testing.T) {
 	}
 	w.r.Limits.Versions = 0
 	w.do("function", "load", "replace", shop("last"))
-	if got := w.versions("shop"); got != "*31" || len(stored) != 3 {
+	if got := w.versions("shop"); got != "*31" || len(stored) != 4 {
 		t.Errorf("with function-versions 0: %s, %d rows", got, len(stored))
 	}
 }
