@@ -74,7 +74,7 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 		queue = " 5 q:{a}:ready q:{a}:delayed q:{a}:leased q:{a}:body q:{a}:dead "
 		dense = " lb:{a}:d lb:{a}:d:info lb:{a}:d:scores "
 		plain = " lb:{a}:p lb:{a}:p:info "
-		first = " lb:{a}:o lb:{a}:o:meta lb:{a}:o:distinct lb:{a}:o:counts lb:{a}:o:stamps "
+		first = " lb:{a}:o lb:{a}:o:info lb:{a}:o:scores " // adopted from the first release
 		bloom = "FCALL bloom_add 2 bloom:{a}:a bloom:{a}:b 1000 3 3600000 "
 	)
 	for _, call := range []string{
@@ -85,7 +85,9 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 		"FCALL lb_rollover 6" + dense + "lb:{a}:r lb:{a}:r:info lb:{a}:r:scores 3600000", "FCALL lb_submit 3" + dense + "bob 2",
 		"FCALL lb_create 2" + plain, "FCALL lb_submit_many 2" + plain + "best 1 ann 1 1 bob 2",
 		"FCALL lb_create 2 lb:{a}:m lb:{a}:m:info", "FCALL lb_merge 4 lb:{a}:m lb:{a}:m:info" + plain + "sum 1",
-		"FCALL lb_rollover 4" + plain + "lb:{a}:t lb:{a}:t:info 0 1", "FCALL lb_submit 5" + first + "mdf ann 1 set desc 0 0 text",
+		"FCALL lb_rollover 4" + plain + "lb:{a}:t lb:{a}:t:info 0 1",
+		"HSET lb:{a}:o:info order desc ranks dense ties first parts df", "FCALL lb_create 3" + first + "desc dense first",
+		"FCALL lb_submit 3" + first + "ann 1",
 		"SET stock:{a} 5", "FCALL stock_reserve 3 stock:{a} stock:{a}:holds stock:{a}:qty cart 1 3600000",
 		"FCALL idem_begin 1 idem:{a} try print 3600000", "FCALL idem_begin 1 idem:{b} try print 3600000",
 		"FCALL idem_complete 1 idem:{b} try 200 " + strings.Repeat("x", 5000) + " 3600000",
@@ -124,6 +126,7 @@ func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 			w.do("CONFIG SET maxmemory 1gb maxmemory-policy " + c.policy)
 			storeIrreplaceable(t, w, c.rename)
 			if !c.pinned {
+				w.do(c.rename.Replace("HSET lb:{a}:o:meta ann text")) // only the first release wrote this part
 				dropPins(w)
 			}
 			want := "protected_keys:3" // count:{a}, hot:{a} and hot:{a}:errors
