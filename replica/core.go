@@ -69,6 +69,7 @@ type core struct {
 	stall     stall
 	formats   map[uint64]formatReport // by node
 	outdated  map[uint64]uint64       // by member: the term in which it reported a format below storeformat.Minimum
+	raised    bool                    // the store or the log has reached storeformat.Minimum
 
 	marks [60]uint64 // what was committed at the end of each of the last seconds, the newest first
 
@@ -343,6 +344,7 @@ func (c *core) appending(m *raftpb.Message) {
 	}
 	c.lead.overwritten(entries[0].GetIndex())
 	c.space.appending(m)
+	c.raised = c.raised || slices.ContainsFunc(entries, raisesToMinimum)
 	if c.state != raft.StateLeader {
 		return
 	}
@@ -352,7 +354,7 @@ func (c *core) appending(m *raftpb.Message) {
 		}
 		if c.first == 0 {
 			c.first = e.GetIndex()
-			if !c.quorumReported() {
+			if !c.mayRaise() {
 				c.ask() // for the reports, without waiting for the next heartbeat
 			}
 		}
@@ -383,7 +385,7 @@ func (c *core) finished(now int64, m *raftpb.Message) {
 
 // elected reports whether this node leads, and its log holds everything committed by leaders before.
 func (c *core) elected() bool {
-	return c.state == raft.StateLeader && c.first != 0 && c.readable >= c.first && (c.lead.term == c.term || c.quorumReported())
+	return c.state == raft.StateLeader && c.first != 0 && c.readable >= c.first && (c.lead.term == c.term || c.mayRaise())
 }
 
 // offersLead reports whether the server may lead, or leads. If this node has lost the lead and won it again, the server must

@@ -38,9 +38,17 @@ func (c *core) refusesOutdated(m *raftpb.Message) bool {
 	return false
 }
 
-// quorumReported reports whether a majority of the voters is known to read storeformat.Minimum. A leader serves only then, because its
-// first write raises an older store to that format, at which the older members would stop.
-func (c *core) quorumReported() bool {
+// raisesToMinimum reports whether e raises the store to storeformat.Minimum or beyond.
+func raisesToMinimum(e *raftpb.Entry) bool {
+	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0 && e.GetData()[0] >= storeformat.Minimum
+}
+
+// mayRaise reports whether the store has storeformat.Minimum, or a majority of the voters is known to read it. A leader serves only
+// then, because its first write raises an older store to that format, at which the older members would stop.
+func (c *core) mayRaise() bool {
+	if c.raised {
+		return true
+	}
 	n := 0
 	for _, id := range c.members.Voters {
 		if id == c.id || c.formats[id].format >= storeformat.Minimum {

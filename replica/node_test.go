@@ -84,7 +84,7 @@ func (s *testServer) open(id uint64) {
 		default:
 		}
 	})
-	if err := s.Load(nil, nil); err != nil {
+	if err := s.Load(new(engine.Keyspace), nil); err != nil {
 		t.Fatal(err)
 	}
 	s.keys = s.rows.loaded
@@ -271,7 +271,7 @@ func (s *testServer) reload(next *testServer) {
 		default:
 		}
 	})
-	if err := s.Load(nil, nil); err != nil {
+	if err := s.Load(new(engine.Keyspace), nil); err != nil {
 		s.all.t.Fatal(err)
 	}
 	s.keys, s.turn = s.rows.loaded, 0

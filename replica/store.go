@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // Store is what one server sees of a Node. It implements server.ClusterStore, where its methods are described. The server calls
@@ -71,6 +72,7 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	}
 	s.feed.index = index
 	n.lock()
+	n.core.raised = n.core.raised || ks.Format() >= storeformat.Minimum
 	n.core.setLastApplied(index)
 	n.core.setHasKeyspace(true)
 	n.unlock()
