@@ -131,9 +131,9 @@ func flagsWithoutTarget() map[string]string {
 		"record record-arrays record-hostile record-timeseries update write live-pictures profile": "they only write files",
 
 		"addr server servers driver before-0.7.0": "they name a program for a test that runs anyway",
-		"avoid bug faults":                         "they narrow a run for debugging",
-		"bench-rounds bench-only bench-gopher":     "they belong to make bench",
-		"victim empty-handler ./client:shards":     "another test passes them to its child process",
+		"avoid bug faults":                        "they narrow a run for debugging",
+		"bench-rounds bench-only bench-gopher":    "they belong to make bench",
+		"victim empty-handler ./client:shards":    "another test passes them to its child process",
 	}
 }
 
