@@ -4,7 +4,7 @@ GO ?= go
 export CGO_ENABLED := 0
 # Go does not find the commit of a linked worktree.
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
-STAMP = -X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)
+STAMP = -X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)
 # make run and the tests use the same flags, so each package is compiled once. These shorten the build: no profile-guided
 # optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain. With -trimpath, all
 # checkouts on a machine share Go's build cache.
@@ -32,19 +32,19 @@ run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald for production and benchmarks, with profile-guided optimization
 	$(GO) build -trimpath -pgo=default.pgo -ldflags "$(STAMP)" -o evald .
-# The markers of internal/testutil/testtier divide the tests between test and test-slow.
+# The markers of tests/testutil/testtier divide the tests between test and test-slow.
 # A timeout is at least three times what the longest package takes.
 test: ## run the quick tests, which need only Go; unchanged packages come from Go's cache
 	@echo "Compiling. Without an earlier make run, the first result takes a few minutes."
-	$(GO) run ./internal/testutil/testreport quick -timeout 60m -p 3 -vet=off
+	$(GO) run ./tests/testutil/testreport quick -timeout 60m -p 3 -vet=off
 test-slow: ## run the tests with browsers, other languages, Redis and clusters of processes, one package at a time: PKG=./tests/cluster
-	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 75m -vet=off $(addprefix ./,$(PKG:./%=%))
+	$(GO) run ./tests/testutil/testreport slow -count=1 -timeout 75m -vet=off $(addprefix ./,$(PKG:./%=%))
 test-all: test ## run the quick tests, then the slow ones
 	@$(MAKE) --no-print-directory test-slow
 slow-packages:
-	@$(GO) run ./internal/testutil/testreport $@
+	@$(GO) run ./tests/testutil/testreport $@
 stress: ## repeat the quick tests uncached and shuffled under CPU load: ROUNDS=5 PKG=./server RUN=regexp COUNT=1 LOAD= PAUSE=1s TIER=all
-	@$(GO) run ./internal/testutil/testreport stress $(call option,ROUNDS,rounds) $(call option,COUNT,count) $(call option,LOAD,load) \
+	@$(GO) run ./tests/testutil/testreport stress $(call option,ROUNDS,rounds) $(call option,COUNT,count) $(call option,LOAD,load) \
 	  $(call option,SEED,seed) $(call option,TIER,tier) $(call option,RUN,run) $(call option,PAUSE,pause) \
 	  $(call option,PAUSED,paused) $(PKG)
 peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Redis 8.8, Valkey 9.1, an S3 server and Helm for the tests (needs micromamba)
@@ -61,10 +61,10 @@ node-packages: $(addsuffix /node_modules/.package-lock.json,.ci clients/ts tests
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --prefer-offline --loglevel=error --no-audit --no-fund
 # TestRaceCoversGoroutines fails if a package that starts goroutines is missing here.
-RACE_PACKAGES = ./server/... ./internal/app ./persistence/... ./console ./replica/... ./bench/... ./cli/... ./client/... ./evaldtest ./metrics \
-  ./internal/base/handoff ./internal/base/redial ./internal/base/tcpconn ./internal/datatype/search/ann ./internal/feature/archive/... \
-  ./internal/feature/redisrepl ./internal/feature/shard/... ./internal/tool/migrate ./internal/tool/remote ./internal/tool/salvage \
-  ./internal/tool/ownkeys ./internal/tool/record ./internal/tool/transfer ./internal/tool/verify
+RACE_PACKAGES = ./server/... ./cli/app ./persistence/... ./server/console ./cluster/replica/... ./bench/... ./cli/... ./client/... ./evaldtest ./server/metrics \
+  ./internal/handoff ./internal/redial ./internal/tcpconn ./engine/datatype/search/ann ./persistence/archive/... \
+  ./server/redisrepl ./cluster/shard/... ./cli/migrate ./cluster/remote ./cli/salvage \
+  ./bench/ownkeys ./cli/record ./cli/transfer ./cli/verify
 # Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
 # These repeat one pattern of concurrency over many inputs, so they run only without the race detector.
@@ -74,16 +74,16 @@ SWEEPS = ^TestSimulate ^TestWorkBetweenYieldPoints ^TestOthersAreServedBesideALo
 RACE_FLAGS = -race $(NOT_INSTRUMENTED) -short -vet=off -timeout 60m $(if $(RUN),,-skip '$(subst $() ,|,$(SWEEPS))')
 # The packages run one at a time. -p 1 also limits the compiler, so the build comes first.
 race: ## [checks/static] run the tests of what has goroutines under the race detector: PKG=./server RUN=regexp
-	CGO_ENABLED=1 $(GO) build -race $(NOT_INSTRUMENTED) ./internal/app
+	CGO_ENABLED=1 $(GO) build -race $(NOT_INSTRUMENTED) ./cli/app
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACE_FLAGS) -count=1 -p 1 $(if $(JSON),-json) $(call option,RUN,run) \
 	  $(or $(PKG),$(RACE_PACKAGES))
 race-report:
-	@$(GO) run ./internal/testutil/testreport make race
+	@$(GO) run ./tests/testutil/testreport make race
 lint: ## vet, gofmt, staticcheck and the house rules
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet -pgo=off ./...
 	GOGC=400 $(GO) tool -modfile=.ci/tools.mod staticcheck ./...
-	$(GO) test ./internal/testutil/lint
+	$(GO) test ./tests/testutil/lint
 lint-scripts: node-packages ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
 	.ci/lint-scripts
 cross: ## [checks/static] compile for macOS
@@ -109,7 +109,7 @@ bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the p
 	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
 	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
 	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale) \
-	  $(call option,RATE,rate) $(if $(DOCS),| $(GO) run -pgo=off ./internal/testutil/benchdocs)
+	  $(call option,RATE,rate) $(if $(DOCS),| $(GO) run -pgo=off ./tests/testutil/benchdocs)
 	@$(if $(NAME),,if command -v valgrind >/dev/null; then $(MAKE) bench-instructions BINARY=$(or $(BINARY),evald) PEERS=previous DOCS=; \
 	  else echo "Install valgrind to also count instructions."; fi)
 bench-%:

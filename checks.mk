@@ -5,18 +5,18 @@
 new-seed = $(shell echo $$(($$(od -An -N4 -tu4 /dev/urandom) + 1)))
 seed = $(eval seed := $(or $(filter-out 0,$(SEED)),$(new-seed)))$(info To repeat this run: make $@ SEED=$(seed))$(seed)
 
-# This runs every target of `make checks`, except the groups generate and publish. See go doc ./internal/testutil/longchecks.
+# This runs every target of `make checks`, except the groups generate and publish. See go doc ./tests/testutil/longchecks.
 .PHONY: long-checks
 long-checks: ## run every long check once with new seeds, or resume that run; CHECKS=diff,cluster selects checks or groups
-	@$(GO) run -pgo=off ./internal/testutil/longchecks $(MAKEFILE_LIST) \
+	@$(GO) run -pgo=off ./tests/testutil/longchecks $(MAKEFILE_LIST) \
 	  $(foreach v,$(.VARIABLES),$(if $(filter command,$(origin $(v))),'$(v)=$(subst ','\'',$(value $(v)))'))
 
 .PHONY: dist dist-clean release-tools release-check packages deb-test image-test rollout tzdata tzdata-check
 ZONEINFO_DIR ?= /usr/share/zoneinfo
 tzdata: ## [checks/generate] replace the built-in time zone data with that of an up-to-date tzdata package: ZONEINFO_DIR=/usr/share/zoneinfo
-	$(GO) test -count=1 -run TestSystemData ./internal/base/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR)) -write
+	$(GO) test -count=1 -run TestSystemData ./internal/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR)) -write
 tzdata-check: ## [checks/release] fail if this system has newer time zone data than evald
-	$(GO) test -count=1 -run TestSystemData ./internal/base/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR))
+	$(GO) test -count=1 -run TestSystemData ./internal/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR))
 RELEASE_TOOLS = goreleaser=2.11.2 syft=1.44.0 kubernetes-helm=4.2.0 skopeo=1.22.0 go-yq=4.53.2 jq=1.8.2 ca-certificates=2026.10.18
 release-tools: ## [checks/publish] install the tools of make dist and make image-test in .release/tools (needs micromamba)
 	@test "$$(cat .release/tools/pinned 2>/dev/null)" = "$(RELEASE_TOOLS)" || { rm -rf .release/tools && \
@@ -74,19 +74,19 @@ models: ## [checks/robustness] random bulk changes, commands on followers, funct
 	$(GO) test -pgo=off -count=1 -timeout 30m -run TestDumpAndRestoreAfterRandomCommands ./tests/modules \
 	  -args -seeds $(or $(SEEDS),100) -seed $(seed)
 simulate: ## [checks/cluster] deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
-	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000 -seed $(seed)
+	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./cluster/replica -args -seeds 20000 -seed $(seed)
 .PHONY: simulate-servers simulate-shards
 simulate-servers: ## [checks/cluster] simulation of three whole servers with their clients, proxies and stores: MINUTES=20
 	$(GO) test -count=1 -v -pgo=off -timeout 0 ./server/internal/simulation -args -minutes $(or $(MINUTES),20) -seed $(seed)
 simulate-shards: ## [checks/cluster] deterministic simulation of slot moves, recovery from loss and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
-	$(GO) test -count=1 -v -pgo=off -timeout 60m -run 'TestSimulate(Loss)?$$' ./internal/feature/shard/move -args -seeds 10000 -seed $(seed)
-	$(GO) test -count=1 -v -pgo=off -timeout 60m -run TestSimulate ./internal/feature/shard/catalog -args -seeds 10000 -seed $(seed)
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run 'TestSimulate(Loss)?$$' ./cluster/shard/move -args -seeds 10000 -seed $(seed)
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run TestSimulate ./cluster/shard/catalog -args -seeds 10000 -seed $(seed)
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -seeds 1000 -seed $(seed)
 .PHONY: topology-traffic shard-topology
 shard-topology: ## [checks/cluster] sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
 	$(GO) test -pgo=off -count=1 -run TestTopology ./tests/shards -args -topology-all
 topology-traffic: ## [checks/cluster] simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
-	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/feature/shard/mesh -args -shards 3,10,30,100
+	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./cluster/shard/mesh -args -shards 3,10,30,100
 crash-clone: ## [checks/durability] crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -seeds 20000 -seed $(seed)
 reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10 times for each of 1,000 seeds
@@ -138,9 +138,9 @@ large-values: ## [checks/durability] the default limits accept what Redis accept
 	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
 .PHONY: json-conformance json-model
 json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
-	$(GO) test -count=1 -v -run Conformance ./internal/datatype/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
+	$(GO) test -count=1 -v -run Conformance ./engine/datatype/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
 json-model: ## [checks/features] random changes of JSON documents against a naive model: 1,000 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/datatype/jsondoc -args -seeds 1000 -seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run AgainstModel ./engine/datatype/jsondoc -args -seeds 1000 -seed $(seed)
 .PHONY: goredis-suite redisbloom
 goredis-suite: build ## [checks/peers] a file of go-redis's own tests: FILE=probabilistic_test.go PASSES=62; SUITE=a compiled suite
 	tests/clients/goredis-suite.sh ./evald $(or $(FILE),probabilistic_test.go) $(or $(PASSES),62)
@@ -166,10 +166,10 @@ valkey-json: ## [checks/peers] payloads and replication against valkey-json in V
 	  -args -valkey "$(CURDIR)/.peers/valkey91/bin/valkey-server" -module $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: search-conformance
 search-conformance: ## [checks/features] the replies of Redis Stack that valkey-search has recorded: CHECKOUT=its directory; needs python3
-	$(GO) test -count=1 -v -run Conformance ./internal/datatype/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
+	$(GO) test -count=1 -v -run Conformance ./engine/datatype/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
 .PHONY: search-model
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/datatype/search -args -seeds 600 -seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./engine/datatype/search -args -seeds 600 -seed $(seed)
 script-memory: ## [checks/scripting] scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## [checks/features] the pattern library on evald and on redis-server
@@ -177,11 +177,11 @@ patterns: build ## [checks/features] the pattern library on evald and on redis-s
 	$(GO) test -count=1 -timeout 60m ./tests/patterns -args -seed $(seed) -binary $(CURDIR)/evald
 	$(GO) test -count=1 -timeout 60m -run 'TestModel|TestRace' ./tests/patterns -args -realtime -seed $(seed) -binary $(CURDIR)/evald
 .PHONY: modules
-modules: ## [checks/generate] regenerate internal/datatype/modules/declared by loading the bundled Lua modules
+modules: ## [checks/generate] regenerate scripts/modules/declared by loading the bundled Lua modules
 	$(GO) test -pgo=off -count=1 -run TestDeclarationsAreFresh ./scripting -args -write-declarations
 .PHONY: reference
 reference: ## regenerate docs/reference: commands, functions, parameters and metrics
-	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config ./metrics -args -write
+	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config ./server/metrics -args -write
 patterns-guide config-page: reference
 .PHONY: alerts
 alerts: ## [checks/features] cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
@@ -251,8 +251,8 @@ triggers: ## [checks/scripting] random writes against the old values of triggers
 	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500 -seed $(seed)
 .PHONY: archive
 archive: ## [checks/durability] restore to random instants under writes, kills, failovers and slot moves, against a ledger: ROUNDS=40
-	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/feature/archive -args -seeds 300 -seed $(seed)
-	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000 -seed $(seed)
+	$(GO) test -pgo=off -count=1 -run TestSimulate ./persistence/archive -args -seeds 300 -seed $(seed)
+	$(GO) test -pgo=off -count=1 -run TestCut ./cli/pitr -args -seeds 5000 -seed $(seed)
 	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(seed)
 .PHONY: live
 live: ## [checks/features] live queries against FCALL_RO under random writes, deploys, ACL changes, failovers and slot moves: SEEDS=20
@@ -268,6 +268,6 @@ rdb-samples: ## [checks/release] decode the RDB version 15 files of redis/librdb
 arm64: ## [checks/static] the tests of the engine, commands, Lua, kernels and persistence for linux/arm64; needs qemu-user. SHORT=1 for less
 	GOOS=linux GOARCH=arm64 $(GO) test -pgo=off -vet=off -count=1 -timeout 100m $(if $(SHORT),-short) -exec qemu-aarch64 \
 	  -skip TestFirstUseOfBundledLibraryIsNotCharged ./persistence/... \
-	  ./engine/... ./command ./scripting ./scripting/lua ./scripting/internal/... ./internal/base/kernel ./internal/datatype/search/ann
+	  ./engine/... ./scripting ./scripting/lua ./scripting/internal/... ./internal/kernel
 vulncheck: ## [checks/release] fail if evald calls code with a known vulnerability; needs access to vuln.go.dev
 	$(GO) run -pgo=off golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...

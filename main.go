@@ -1,6 +1,6 @@
 // Evald is a Redis-compatible scripting engine. See README.md.
 package main
 
-import "github.com/evald/evald/internal/app"
+import "github.com/evald/evald/cli/app"
 
 func main() { app.Main() }

@@ -5,6 +5,6 @@ import ts from 'typescript-eslint';
 export default [
   js.configs.recommended,
   ...ts.configs.recommended,
-  { ignores: ['console/web/**'], languageOptions: { globals: globals.node } },
-  { files: ['console/web/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['server/console/web/**'], languageOptions: { globals: globals.node } },
+  { files: ['server/console/web/**'], languageOptions: { globals: globals.browser } },
 ];

@@ -18,8 +18,8 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // Options say what to run. The zero value of a field stands for its default.

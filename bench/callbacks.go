@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // failures has the errors of each registration, by name.

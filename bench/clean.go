@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripts"
 )
 

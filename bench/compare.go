@@ -11,7 +11,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/reqgen"
+	"github.com/evald/evald/bench/reqgen"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // Call is one request template of a custom workload. docs/build/benchmark-tool.md describes the placeholders.

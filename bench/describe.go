@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // Server describes a measured server. What it does not tell is "".

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/tcpconn"
+	"github.com/evald/evald/internal/tcpconn"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // readBuffer holds what one read may return.

@@ -10,8 +10,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // Recorded is one request of Options.Replay.

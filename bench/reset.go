@@ -6,7 +6,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/evald/evald/internal/tool/ownkeys"
+	"github.com/evald/evald/bench/ownkeys"
 )
 
 const keysLeftWarning = "keys that another client may have written were not deleted, so later rounds ran on the data of earlier ones: " +

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // runTotal counts calls and their time in the server.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // findShards makes Dial route requests by slot for the servers that are sharded. Errors name the first workload.

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // digits is the width of a number that changes from request to request; it is padded with zeros.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/delay"
 )
 
 // Wait says how long the calls of one script or function waited for one cause inside an evald server.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // The report has only the waits of the measured rounds, and no maximum from before them.

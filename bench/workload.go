@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripts"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/base/version"
+	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

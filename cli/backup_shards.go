@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/cluster/shard/backup"
 )
 
 // ShardReport says which shard a store belongs to.

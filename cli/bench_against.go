@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/tool/benchreport"
+	"github.com/evald/evald/bench/benchreport"
 )
 
 // The defaults of a comparison. One connection sends the same requests in the same order in both rounds of a pair.

@@ -15,10 +15,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/transfer"
-	"github.com/evald/evald/internal/tool/verify"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cli/verify"
+	"github.com/evald/evald/scripting/project"
 )
 
 // benchMonitor sets the requests of o, and of old if two directories are compared. One connection keeps the order of the log.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/tool/reqgen"
+	"github.com/evald/evald/bench/reqgen"
 )
 
 func TestPlaceholdersInKeyTemplates(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/tool/benchreport"
+	"github.com/evald/evald/bench/benchreport"
+	"github.com/evald/evald/internal/files"
 )
 
 const defaultThresholds = "throughput=10%,p99=25%"

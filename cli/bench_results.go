@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/transfer"
-	"github.com/evald/evald/internal/tool/verify"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cli/verify"
 )
 
 // compareLocally runs the setup script and then round on two servers in this process. r is nil unless round replays a log.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/evald/evald/bench"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 // benchWorkload sets the workload of o. server has the headers of functions that no --library has, and may be nil.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 func (a *App) canStopCommand(flags []cli.Flag) *cli.Command {

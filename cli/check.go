@@ -14,8 +14,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) checkCommand() *cli.Command {

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/scripting/project"
 )
 
 // annotateError annotates each error in err that has a place in a file. err may be nil.

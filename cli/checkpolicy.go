@@ -15,11 +15,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/lua/projectfile"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/projectfile"
 )
 
 const policyName = "evald-check.json"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/version"
-	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

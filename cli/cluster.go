@@ -14,9 +14,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // This file has `evald cluster`, which shows and changes a cluster by the commands that any client may use.

@@ -17,8 +17,8 @@ import (
 	"github.com/creack/pty"
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // completed returns the answer to a shell's request. The context has ended, so a command that runs by mistake cannot dial.

@@ -13,11 +13,11 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/lua/statements"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/statements"
 )
 
 // coverage has the lines with code of every file by its path, and whether they have run.

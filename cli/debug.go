@@ -18,13 +18,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/cli/prompt"
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting/ldb"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) debugCommand() *cli.Command {

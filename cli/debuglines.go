@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/scripting/ldb"
+	"github.com/evald/evald/scripting/luasource"
 )
 
 // debugLines translates between the lines of the server and those of the files. The zero value changes nothing.

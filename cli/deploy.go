@@ -16,10 +16,10 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) deployCommand() *cli.Command {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // fakePrimary is one of two primaries. It answers a command with a reply, or not at all if that is empty.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/lua/breaking"
-	"github.com/evald/evald/project"
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/breaking"
+	"github.com/evald/evald/scripting/project/luatest"
 )
 
 // preflight does what needs no server. A rollback must work in an emergency, so neither the settings nor the tests

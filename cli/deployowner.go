@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/scripting/project"
 )
 
 // showGainedFlags names the functions that will run as their owner, and did not before. It compares loaded code, because a flag may be

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
 )
 
 // unloadedScripts returns the scripts that a primary lacks, or has under another name. Of files with the same text, only the first

@@ -13,10 +13,10 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 // deployTarget is a server that gets the libraries.

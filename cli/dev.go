@@ -19,11 +19,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/luatest"
 )
 
 func (a *App) devCommand() *cli.Command {

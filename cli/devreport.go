@@ -10,11 +10,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/tool/scriptdump"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cli/scriptdump"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
 )
 
 // execGrace is how long an interrupted command may take to exit.

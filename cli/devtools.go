@@ -12,10 +12,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/generate"
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/cli/generate"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 // devConsolePort avoids 8080 and the like, which the user's own application may be about to listen on.

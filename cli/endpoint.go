@@ -19,12 +19,12 @@ import (
 	"github.com/tidwall/resp"
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/tool/ownkeys"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/bench/ownkeys"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/tcpconn"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // endpoint is the address of a server, and how to get in.

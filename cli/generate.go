@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/generate"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cli/generate"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripts"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
 )
 
 // sourceIn returns a file of a project's directory, with the path by which the user can open it.

@@ -17,11 +17,11 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/ownkeys"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/bench/ownkeys"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/luatest"
 	"github.com/evald/evald/scripts"
 )
 

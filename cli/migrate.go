@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/tool/migrate"
+	"github.com/evald/evald/cli/migrate"
 )
 
 func (a *App) migrateCommand() *cli.Command {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) newCommand() *cli.Command {

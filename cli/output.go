@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/scripting/project"
 )
 
 // escapeOutput makes Out and Err escape control characters. It does so for pipes and files too, because logs are read in terminals.

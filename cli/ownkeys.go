@@ -8,10 +8,10 @@ import (
 	"net"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/ownkeys"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/bench/ownkeys"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/project"
 )
 
 // trackKeys sets e.keys, which the caller must close. db is ownkeys.Selected or ownkeys.All.

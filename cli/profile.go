@@ -17,10 +17,10 @@ import (
 	"github.com/tidwall/resp"
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/lua/statements"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/statements"
 )
 
 func (a *App) profileCommand() *cli.Command {

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/lua/statements"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/statements"
 )
 
 // profiled is the code that a profile is about.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/termtext"
 )
 
 // progress draws one line that overwrites itself. Unlike schollz/progressbar, it continues past a total that was an estimate, and

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/generate"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/lua/projectfile"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cli/generate"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/projectfile"
 )
 
 // readProject is project.Read, and shows the warnings.

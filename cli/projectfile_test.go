@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 func TestReadSettings(t *testing.T) {

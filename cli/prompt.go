@@ -22,7 +22,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/cli/prompt"
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/termtext"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/tool/rebalance"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cli/rebalance"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/slots"
 )
 
 func (a *App) rebalanceCommand(flags []cli.Flag) *cli.Command {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/feature/shard"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

@@ -18,14 +18,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/record"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/tool/scriptdump"
-	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/record"
+	"github.com/evald/evald/cli/scriptdump"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) recordCommand() *cli.Command {

@@ -15,11 +15,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/record"
-	"github.com/evald/evald/internal/tool/transfer"
-	"github.com/evald/evald/internal/tool/verify"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/record"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cli/verify"
+	"github.com/evald/evald/scripting/project"
 )
 
 // maxSurveyed bounds the bytes of scripts that are remembered from the first pass over a log.

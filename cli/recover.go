@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/textfile"
 )
 
 // Recovery describes the store that App.Recover has made.

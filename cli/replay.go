@@ -13,12 +13,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/tool/replay"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cli/replay"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) replayCommand() *cli.Command {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/cluster/shard/backup"
+	"github.com/evald/evald/internal/files"
 )
 
 func (a *App) restoreCommand() *cli.Command {

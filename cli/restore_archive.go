@@ -18,11 +18,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/feature/archive/bucket"
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/feature/shard/backup"
-	"github.com/evald/evald/internal/tool/pitr"
+	"github.com/evald/evald/cli/pitr"
+	"github.com/evald/evald/cluster/shard/backup"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/persistence/archive/bucket"
+	"github.com/evald/evald/persistence/archive/host"
 )
 
 func archiveFlags() []cli.Flag {

@@ -15,13 +15,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/internal/tool/monitorlog"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/tool/scriptdump"
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/scriptdump"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
 )
 
 func (a *App) scriptsDumpCommand() *cli.Command {

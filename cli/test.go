@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/luatest"
 )
 
 // exitCode is an error with an exit code of its own.

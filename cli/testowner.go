@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // ownerRules collects the values of --owner. A StringSliceFlag would split them at commas.

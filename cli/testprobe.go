@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/scripting/project/luatest"
 )
 
 // scratchServer implements luatest.Probes.Start.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/project"
-	"github.com/evald/evald/project/luatest"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/scripting/project/luatest"
 )
 
 // report collects the results of one run, and prints them.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/tool/transfer"
+	"github.com/evald/evald/cli/transfer"
 )
 
 func (a *App) importCommand() *cli.Command {

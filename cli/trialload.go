@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
 )
 
 var (

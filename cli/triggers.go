@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 // warnOfOrphans names the waiting jobs whose registration the new sources no longer mention.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripting/types"
 	"github.com/evald/evald/scripts"
 )

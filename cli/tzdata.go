@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/calendar"
 )
 
 const systemZoneinfo = "/usr/share/zoneinfo"

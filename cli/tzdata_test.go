@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/internal/testutil/zonetest"
+	"github.com/evald/evald/tests/testutil/zonetest"
 )
 
 func TestTZDataLoadOnRedis(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripting/types"
 )
 

@@ -17,11 +17,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/tool/ownkeys"
-	"github.com/evald/evald/internal/tool/transfer"
-	"github.com/evald/evald/internal/tool/verify"
+	"github.com/evald/evald/bench/ownkeys"
+	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/cli/verify"
 	"github.com/evald/evald/internal/wire/reply"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 const verifyHelp = `Replays a recording twice, and compares every reply, message, key, value and TTL:

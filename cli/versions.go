@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 // libraryVersion is code that a server has or had. Numbers begin at 1.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 )
 
 // settle is how long the folder must be quiet after a change: an editor saves a file in several steps.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func TestMissingBoardLeavesOthersAlone(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func TestGetManyRenewsAndDecodes(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	mathrand "math/rand/v2"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 // GetMany returns the values of up to 1000 keys of one group, which decides the cluster slot. Keys that do

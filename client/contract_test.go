@@ -14,8 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // contract is a hook that holds every call the typed calls make against the header of its function: how many keys and

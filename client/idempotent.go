@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 // Idempotent runs a request that must take effect once. The first caller with a key runs f, and its status

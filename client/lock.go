@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 // LockOptions are the options of every kind of lock. A field that is zero has the value named beside it.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 // Redlock is a mutex over several independent servers. It is held when a majority granted it and enough of

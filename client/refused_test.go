@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func TestGetManyAtMaxmemory(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // eachKind runs f for every kind of lock, in virtual time. The valves are those of holder.

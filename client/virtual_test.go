@@ -15,9 +15,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A virtualServer runs outside the bubble of its clients.

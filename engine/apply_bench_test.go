@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 // BenchmarkFollow compares the time that units take on the node that runs them with the time that their rows take on

@@ -8,9 +8,9 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // entry is the rows of some turns, as one node gives them to another.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // TestBlocks makes and removes entries at random. Each keeps its bytes as long as it is there, and what it leaves is used again.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // A collection adds, changes or removes its element number i, or some element if it has no names for them.

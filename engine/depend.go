@@ -8,7 +8,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // A Dependency is something that a unit can read: a key, a view, or one of the constants below. Two keys may share a value.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 // TestFollowingHides: while another node leads, expired keys and fields are absent for readers, and stay until that node

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
 )
 
 // formatRow holds the store format, u8.

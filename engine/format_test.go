@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
 )
 
 // formatRows collects the values written to formatRow.

@@ -5,7 +5,7 @@ package engine
 import (
 	"maps"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // pendingRows has the last turn that wrote each named row. Unlike keys, rows share no places: while commits stall, a collision

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 func TestFieldExpiresFollowsKeys(t *testing.T) {

@@ -10,7 +10,7 @@ package engine
 import (
 	"encoding/binary"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 const (

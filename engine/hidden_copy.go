@@ -8,7 +8,7 @@ import (
 	"errors"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/engine/slots"
 )
 
 // RecordsDB is the database in which a snapshot has the hidden records, each body as a string. See rdb.FileWriter.Records.

@@ -5,7 +5,7 @@ package engine
 import (
 	"bytes"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 // ClassByUser is the class of queues whose keys end in @ and a user's name. Use Next and Earliest on their Users.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/siphash"
+	"github.com/evald/evald/internal/siphash"
 )
 
 // Options are fixed for a keyspace's life.

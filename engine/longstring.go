@@ -16,7 +16,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 // replicated is a leader with its store and a follower.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func withUndo(ks *engine.Keyspace, f func()) {

@@ -9,7 +9,7 @@ import (
 	"errors"
 
 	"github.com/evald/evald/engine/omap"
-	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/engine/reserved"
 )
 
 // The delay after a failed wake-up doubles between these limits, in ms.

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/slots"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 func newValue(db *engine.DB, key string) *engine.ModuleValue {

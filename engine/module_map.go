@@ -15,7 +15,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
-	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/engine/reserved"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (

@@ -6,7 +6,7 @@ package engine
 // A large set is charged for its index even while it has none. So its size is the same on every node, and a query that starts an index
 // cannot exceed maxmemory.
 
-import "github.com/evald/evald/internal/base/reserved"
+import "github.com/evald/evald/engine/reserved"
 
 // A VectorIndex is derived from one set of vectors. Its methods must not use the keyspace.
 type VectorIndex interface {

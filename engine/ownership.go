@@ -3,7 +3,7 @@ package engine
 import (
 	"encoding/json"
 
-	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/engine/slots"
 )
 
 // ownershipRow holds Ownership as JSON. A keyspace without it is not a shard.

@@ -13,7 +13,7 @@ package engine
 
 import (
 	"github.com/evald/evald/engine/chunked"
-	"github.com/evald/evald/internal/base/rowblock"
+	"github.com/evald/evald/engine/rowblock"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/engine/slots"
 )
 
 // WriteRDB writes every live key to w. It notes no access. No unit may be preempted: its writes are not final.

@@ -14,8 +14,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/siphash"
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/internal/siphash"
 )
 
 // hashKeys are two keys, so that a cursor's checksum reveals no name's hash.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // withSecret returns the empty keyspace of a store with this secret and format.

@@ -19,8 +19,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/slots"
 )
 
 // The flags of a record.

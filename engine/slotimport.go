@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/slots"
 )
 
 var errBadRecord = errors.New("malformed record")

@@ -10,7 +10,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/engine/slots"
 )
 
 // Never is the time at which a parked record is due.

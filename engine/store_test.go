@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // A collection that is stored at once must equal one that has grown element by element, also in its encoding.

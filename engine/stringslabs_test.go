@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func TestSlabClasses(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 func setTerms(db *engine.DB, key string, terms ...[]byte) {

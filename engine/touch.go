@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/chunked"
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // touchKind is the kind of change that a touch records.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/zset"
-	"github.com/evald/evald/internal/base/siphash"
+	"github.com/evald/evald/internal/siphash"
 )
 
 // ZSet is a sorted set opened for one command. It is valid until another key of the database is changed.

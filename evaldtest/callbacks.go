@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/server"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/project"
 )
 
 // Do runs a command on a connection of its own, to prepare a test or to look at what it has left. The reply is nil, a

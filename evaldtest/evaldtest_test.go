@@ -16,8 +16,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // do runs a command that must not fail.

@@ -10,9 +10,9 @@ COPY . .
 ARG VERSION=
 ARG COMMIT=
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
-    -ldflags "-s -w -X github.com/evald/evald/internal/base/version.commit=$COMMIT \
-    ${VERSION:+-X github.com/evald/evald/internal/base/version.Number=$VERSION}" -o /evald . && mkdir /data
-RUN go run ./internal/testutil/notices >THIRD_PARTY_NOTICES
+    -ldflags "-s -w -X github.com/evald/evald/internal/version.commit=$COMMIT \
+    ${VERSION:+-X github.com/evald/evald/internal/version.Number=$VERSION}" -o /evald . && mkdir /data
+RUN go run ./tests/testutil/notices >THIRD_PARTY_NOTICES
 
 FROM scratch
 COPY --from=build /evald /evald

@@ -19,21 +19,21 @@ PGO=${PGO:-default.pgo}
 
 # A tag v1.2.3 makes the version 1.2.3. Other commits sort by their time: 1.2.3-dev.20270131120000.g5f0c1e2 comes before the tag,
 # 1.2.3+20270301120000.gc0ffee1 after it. The g keeps a commit such as 0123456 valid in a semantic version.
-number=$(sed -n 's/^const Release = "\(.*\)"/\1/p' internal/base/version/version.go)
+number=$(sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go)
 moment=${CREATED//[^0-9]/}.g$COMMIT
 if [ -n "${VERSION:-}" ]; then VERSION=${VERSION#v}
 elif tag=$(git describe --exact-match --tags --match 'v[0-9]*' 2>/dev/null); then VERSION=${tag#v}
 elif git merge-base --is-ancestor "v$number" HEAD 2>/dev/null; then VERSION=$number+$moment
 else VERSION=$number-dev.$moment; fi
 IMAGE_TAG=${VERSION/+/_}
-package=github.com/evald/evald/internal/base/version
+package=github.com/evald/evald/internal/version
 LINK_FLAGS="-s -w -X $package.Number=$VERSION -X $package.commit=$COMMIT"
 set +a
 
 # stage collects the files that accompany the binary.
 stage() {
   mkdir -p "$out" "$files/share"
-  go run -pgo=off ./internal/testutil/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
+  go run -pgo=off ./tests/testutil/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
   cp -R README.md LICENSE NOTICE CHANGELOG.md SECURITY.md CONTRIBUTING.md docs packaging "$files/"
   # The manual links to these.
   git ls-files -z examples scripts/recipes 'clients/*/README.md' scripting/lua/README.md | xargs -0 cp --parents -t "$files"

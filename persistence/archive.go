@@ -1,6 +1,6 @@
 package persistence
 
-// What continuous archiving (internal/feature/archive) needs of a store: its commits as they happen, and a way to repeat them.
+// What continuous archiving (persistence/archive) needs of a store: its commits as they happen, and a way to repeat them.
 
 import (
 	"encoding/binary"
@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/rowbatch"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 // timeRow ends the rows of every turn. Its value begins with the server time, u64.

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/rowblock"
+	"github.com/evald/evald/engine/rowblock"
 )
 
 // The commit path:

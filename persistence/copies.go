@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/persistence/wal"
 )
 

@@ -22,7 +22,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/rowbatch"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 const (

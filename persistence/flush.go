@@ -10,7 +10,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/evald/evald/internal/base/rowbatch"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 // stamp adds the number of the newest commit in the buffer, and its term in a replica.

@@ -17,7 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // manifestBytes returns about how large a new manifest is, without a few hundred bytes per table. Any goroutine may call it.

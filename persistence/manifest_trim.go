@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 const (

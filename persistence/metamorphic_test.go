@@ -7,9 +7,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // Metamorphic runs: the same units under other policies, memtable and queue sizes, restarts, flushes and compactions end in the same state.

@@ -5,7 +5,7 @@ package persistence
 import (
 	"time"
 
-	"github.com/evald/evald/internal/base/gcphase"
+	"github.com/evald/evald/internal/gcphase"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/evald/evald/internal/base/rowbatch"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 // deltaHeader is the size of a delta's mark and checksum.

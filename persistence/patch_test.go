@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/crashfs"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/crashfs"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // patchRun changes compact hashes of about 2 KB.

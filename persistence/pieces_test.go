@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // Large values in Pebble.

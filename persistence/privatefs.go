@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // privateFS wraps vfs.Default, which leaves modes to the umask, and creates files and directories for their owner alone. It creates a

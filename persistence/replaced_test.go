@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/testutil/crashfs"
-	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/crashfs"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 // Files of a store that were deleted, emptied, or taken from another store by hand.

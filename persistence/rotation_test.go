@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/testutil/crashfs"
+	"github.com/evald/evald/tests/testutil/crashfs"
 )
 
 // The WAL rotates without a sync. The flush that follows must not get ahead of the record that names the new file.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/rowblock"
+	"github.com/evald/evald/engine/rowblock"
 )
 
 // A block is in Pebble's format, and keeps its place among the other rows of a batch, whether or not they fit into its margin.

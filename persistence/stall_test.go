@@ -9,9 +9,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/testutil/crashfs"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/crashfs"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A disk that stands still for half a minute, as make faults has it; wal_test.go has the same without the time.

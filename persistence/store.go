@@ -16,8 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/persistence/wal"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/base/gcphase"
+	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/gcphase"
 )
 
 // Tables are the rows in Pebble, with the write buffer and the goroutines that flush and compact them. A Store adds a WAL. A Raft node

@@ -12,8 +12,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/evald/evald/internal/base/bigcopy"
-	"github.com/evald/evald/internal/base/rowbatch"
+	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 const (

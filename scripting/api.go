@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/lua/luaextra"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/luaextra"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/double"
 	"github.com/evald/evald/scripting/lua"
 )

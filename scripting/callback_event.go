@@ -6,12 +6,12 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/datatype/jsondoc"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/datatype/jsondoc"
-	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/luajson"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 type event struct {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // callback is a registration with its Lua function. Its name is unique among all functions and callbacks, in any case.

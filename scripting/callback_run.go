@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // callbacks registers and runs triggers, timers, cron jobs and consumers. Their runs neither nest nor are preempted, so

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/ldb"
 	"github.com/evald/evald/scripting/lua"
 )

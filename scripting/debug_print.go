@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/ldb"

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/engine/command/disclose"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/luasource"
 )
 
 // What a group keeps is bounded by these and by keptErrorText.

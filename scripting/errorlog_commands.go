@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
 )
 
 const maxRecorded = 1000 // functions

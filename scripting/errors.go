@@ -1,6 +1,6 @@
 package scripting
 
-import "github.com/evald/evald/command"
+import "github.com/evald/evald/engine/command"
 
 // The errors of scripting, with Redis's texts.
 const (

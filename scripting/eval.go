@@ -5,7 +5,7 @@ package scripting
 import (
 	"crypto/sha1"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // anyKeys declares the keys of a command that runs a script or function. Its argument numkeys is their

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/tool/nosocket"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/nosocket"
 	"github.com/evald/evald/server/resp"
 )
 

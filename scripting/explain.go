@@ -3,9 +3,9 @@ package scripting
 // SCRIPT EXPLAIN, an extension.
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // effect is one write command that a script called.

@@ -5,8 +5,8 @@ package scripting
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
 )
 
 // viewer is the caller of a dry run while its triggers fire, unless it may read all keys.

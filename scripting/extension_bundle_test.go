@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	sources "github.com/evald/evald/internal/datatype/modules"
+	sources "github.com/evald/evald/scripts/modules"
 )
 
-var writeDeclarations = flag.Bool("write-declarations", false, "regenerate internal/datatype/modules/declared")
+var writeDeclarations = flag.Bool("write-declarations", false, "regenerate scripts/modules/declared")
 
 func bundledSources() (list []string) {
 	for _, name := range sources.Libraries() {
@@ -63,7 +63,7 @@ func TestDeclarationsAreFresh(t *testing.T) {
 		if err := e.Encode(declared); err != nil {
 			t.Fatal(err)
 		}
-		path := "../internal/datatype/modules/declared/" + name + ".json"
+		path := "../scripts/modules/declared/" + name + ".json"
 		if got, _ := os.ReadFile(path); bytes.Equal(got, want.Bytes()) {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

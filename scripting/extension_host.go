@@ -3,8 +3,8 @@ package scripting
 // The runtime as the module API sees it.
 
 import (
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

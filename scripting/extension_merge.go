@@ -5,7 +5,7 @@ package scripting
 import (
 	"strconv"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"

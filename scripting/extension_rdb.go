@@ -13,7 +13,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/calendar"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -3,9 +3,9 @@ package scripting
 // The work on modules' values that the server starts itself: waking them, and filling the indexes of their vectors.
 
 import (
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/vectors"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/vectors"
 )
 
 const errNoWake command.Error = "ERR no loaded library has a wake callback for this type"

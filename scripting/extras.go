@@ -1,10 +1,10 @@
 package scripting
 
-// The tables redis.date and redis.crypto: internal/lua/luaextra, with the server's time and with recording.
+// The tables redis.date and redis.crypto: scripting/internal/luaextra, with the server's time and with recording.
 
 import (
-	"github.com/evald/evald/internal/lua/luaextra"
 	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/luaextra"
 	"github.com/evald/evald/scripting/lua"
 )
 

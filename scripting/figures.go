@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
 )
 
 // Figures are the counters of one script or function, for a monitoring system.

@@ -6,7 +6,7 @@ package scripting
 import (
 	"bytes"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // ofCall returns the flags of a command for a call that runs a script with the flags f. A script without a

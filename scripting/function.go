@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/internal/luaarg"

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/engine/datatype/jsondoc"
 	"github.com/evald/evald/scripting/internal/luajson"
 	"github.com/evald/evald/scripting/lua"
 )

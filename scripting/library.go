@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/cputime"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/luasource"
 )
 
 // library is a loaded FUNCTION library.

@@ -5,9 +5,9 @@ package scripting
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/lua/statements"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/statements"
 )
 
 // byStatement makes the tools count the code of a script in the rows of its listing, which it returns. A library stays as it is.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	sources "github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting/types"
+	sources "github.com/evald/evald/scripts/modules"
 )
 
 func newModuleWorld(t testing.TB) *world {

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/scripting/luasource"
 )
 
 // minShortSHA is the length of the shortest prefix that stands for a SHA1.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripting/types"
+	"github.com/evald/evald/tests/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // fields lists the tables that Lua 5.1 itself does not have, with their fields.

@@ -3,7 +3,7 @@ package scripting
 // Writing a script's reply into the output buffer of its client.
 
 import (
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -13,8 +13,8 @@ package scripting
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
 	"github.com/evald/evald/scripting/lua"
 )
 

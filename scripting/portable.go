@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 )
 
 // pauses runs a script for some 3 ms, by a clock that goes on whenever somebody looks at it. It returns how the script was

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // Replay is a failed run, ready to be repeated once.

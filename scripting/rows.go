@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/internal/cputime"
 )
 
 // scriptRows begins the row of a script that SCRIPT LOAD brought. The SHA1 follows, and the value is the

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/feature/trigger"
-	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
+	"github.com/evald/evald/internal/cputime"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // run is the state of the running script or function.

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/calendar"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/internal/calendar"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // Options connect a runtime with its server.

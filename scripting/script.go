@@ -5,7 +5,7 @@ package scripting
 import (
 	"crypto/sha1"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 func (r *Runtime) scriptSubcommands() []command.Spec {

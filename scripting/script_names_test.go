@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 func (w *world) wantIn(want string, args ...string) string {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // scriptFlags are the flags that a script or function declares.

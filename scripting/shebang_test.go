@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/quote"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestShebangsAsRedis has first lines that Redis reads as C does, with the replies of redis-server 7.0.15.

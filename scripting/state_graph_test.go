@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // A stateKind is a way to hold one value in the top-level variable s. Only a registered function runs create, so the exports of a

@@ -9,7 +9,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 )
 

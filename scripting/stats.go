@@ -9,9 +9,9 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
+	"github.com/evald/evald/scripting/delay"
 )
 
 // stats are the counters of one script or function, since it was loaded or SCRIPT STATS RESET.

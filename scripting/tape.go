@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/jsondoc"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // version is code that a library has or had. Loading the same code again makes the same version current again, so

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/docpage"
+	"github.com/evald/evald/tests/testutil/docpage"
 )
 
 var write = flag.Bool("write", false, "regenerate docs/reference/functions.md")

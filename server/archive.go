@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/cluster/shard/mesh"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/persistence/archive/host"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"
 )

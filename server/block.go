@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/stats"
 )
 

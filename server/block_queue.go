@@ -6,8 +6,8 @@ package server
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 )
 
 // awaitedKey is a key with at least one parked command.

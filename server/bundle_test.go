@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // bundledCalls are calls without arguments of everything in the pattern library, by FCALL and by EVALSHA.

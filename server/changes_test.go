@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/corpus"
 )
 
 // TestChanges compares how much each command adds to rdb_changes_since_last_save. testdata/changes.txt has these numbers in place of the

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // awaitedStore is member.store until Options.AwaitStore has returned. Its view has no nodes. View is its only usable method:

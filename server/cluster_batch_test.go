@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestGather: writes that come while a commit is under way share the next one. That does not wait for a slow network for ever.

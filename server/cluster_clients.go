@@ -6,7 +6,7 @@ package server
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/resp"
 )

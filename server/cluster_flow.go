@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/config"
 )
 

@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // following is the part of member that only this file uses.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // agree waits until all nodes have the same data, and checks each one's keyspace.

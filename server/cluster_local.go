@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/cluster/shard/forward"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/transport"
 )

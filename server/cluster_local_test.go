@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func TestNodeCommandsActOnTheDialledNode(t *testing.T) {

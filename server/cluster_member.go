@@ -7,8 +7,8 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/sharding"

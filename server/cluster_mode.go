@@ -15,7 +15,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const (

@@ -1,6 +1,6 @@
 package server
 
-// The server's part in replica-priority. The store says which node should be the leader (replica/placement.go), and the server transfers
+// The server's part in replica-priority. The store says which node should be the leader (cluster/replica/placement.go), and the server transfers
 // leadership as for CLUSTER FAILOVER, so that no write is lost or refused.
 
 // A placedStore is a ClusterStore whose nodes have priorities.

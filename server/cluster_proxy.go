@@ -12,11 +12,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
 )

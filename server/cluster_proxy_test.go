@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/certtest"
 )
 
 // TestRelay: to a client that knows no cluster, a follower is as good as the leader.

@@ -3,7 +3,7 @@ package server
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // How a reply to a read is known to show the newest committed data.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/route"
 	"github.com/evald/evald/server/internal/session"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/engine/storeformat"
 )
 
 // repairingNode is a fakeNode that needs no reload.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/transport"
 )

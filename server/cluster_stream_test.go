@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // newStreamingCluster returns three nodes without timeouts, whose followers have the leader's stream.

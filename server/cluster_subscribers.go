@@ -23,8 +23,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"

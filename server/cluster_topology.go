@@ -2,8 +2,8 @@ package server
 
 import (
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/topology"
 )
 

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/sharding"

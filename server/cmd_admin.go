@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/help"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/stats"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/topology"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/topology"
 )
 

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/info"
 )

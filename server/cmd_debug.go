@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"

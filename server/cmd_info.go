@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/bytesize"
-	"github.com/evald/evald/internal/base/version"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/bytesize"
+	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/info"

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // constantFields returns, by reason, the fields of INFO and CLUSTER INFO whose value is a literal.

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/tcpconn"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/tcpconn"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/server/config"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/corpus"
 )
 
 // later are commands whose declaration changed between 7.0.15, from which testdata/commands.txt is recorded, and 7.4, and in what. Their

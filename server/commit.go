@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/evald/evald/internal/base/handoff"
+	"github.com/evald/evald/internal/handoff"
 )
 
 // How a turn becomes durable, and which goroutine runs the loop meanwhile.
@@ -30,7 +30,7 @@ import (
 //	                            still writes --------------> ends
 //	                                         End: false
 //
-// internal/base/handoff decides that.
+// internal/handoff decides that.
 
 // commits is the state of the loop's commits.
 type commits struct {

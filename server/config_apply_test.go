@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // TestStartValues holds which of the places that a parameter comes from wins, before there is a server.

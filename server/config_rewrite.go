@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"
 )

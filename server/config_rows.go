@@ -3,9 +3,9 @@ package server
 import (
 	"log/slog"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/account"
 )

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/pubsub"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A connected is a client on one transport.

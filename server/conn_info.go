@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/evald/evald/internal/base/printable"
+	"github.com/evald/evald/internal/printable"
 )
 
 // describe returns the client's line in CLIENT LIST, without the line break.

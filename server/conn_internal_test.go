@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/quote"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/server/internal/transport"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 type testSink struct {

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 )
 

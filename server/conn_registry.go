@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/stats"

@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
-	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/cluster/shard/forward"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/transport"
 )

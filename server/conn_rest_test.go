@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // restClient sends requests with a token and further headers.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/sentinel"
 )

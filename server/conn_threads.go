@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/internal/transport"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // startTLS runs a server with a port for TLS, and returns the port's address.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/certtest"
 )
 
 // Many connections are ready at once, so their records are read, decrypted in place and sent in batches. Each client reads only

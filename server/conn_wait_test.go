@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/datatype/search"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // A waitRig is a group of two, with a client whose pipeline is `command; ECHO end`.

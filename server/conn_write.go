@@ -3,7 +3,7 @@ package server
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/resp"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/tests/testutil/corpus"
 )
 
 // TestSessionsCoverEveryCommand makes sure that every command of the server's table is called in a recorded session, or in the corpus of
@@ -24,7 +24,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 			called[spec.FullName()] = true
 		}
 	}
-	for _, dir := range []string{"testdata/sessions", "../command/testdata"} {
+	for _, dir := range []string{"testdata/sessions", "../engine/command/testdata"} {
 		files, err := corpus.Glob(dir)
 		if err != nil {
 			t.Fatal(err)
@@ -54,10 +54,10 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		_, other := elsewhere[name]
 		switch {
 		case spec.Do == nil:
-		case spec.Module == "ReJSON": // internal/datatype/jsondoc has a check like this
+		case spec.Module == "ReJSON": // engine/datatype/jsondoc has a check like this
 		case spec.Module == "bf", spec.Module == "timeseries", spec.Module == "array", spec.Module == "vectorset",
 			spec.Module == "REDIS-ROARING": // and so has tests/modules
-		case spec.Module == "search": // and internal/datatype/search
+		case spec.Module == "search": // and engine/datatype/search
 		case strings.Contains(name, "trigger"), strings.HasPrefix(name, "tzdata|"): // see tests/triggers
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)

@@ -7,8 +7,8 @@ import (
 	"math"
 	"sync"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/replication"
 )

@@ -3,9 +3,9 @@ package server
 import (
 	"sync/atomic"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/route"
 )

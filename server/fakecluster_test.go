@@ -15,9 +15,9 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // fakeCluster joins servers of this process. Their stores share one log in memory, and the test says who leads.

@@ -6,8 +6,8 @@ import (
 	"weak"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestReloadFreesKeyspace: a node that loads its keyspace again must not keep the old one, or it needs twice the memory.

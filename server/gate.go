@@ -1,15 +1,15 @@
 package server
 
 import (
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // The reply gate: no client learns of a state that a crash or a change of leader could undo.
 //
 // A command changes memory at once, and the next command sees that change. The change becomes durable later, with the whole commit batch of
 // its event-loop iteration (a turn). The loop does not wait for that. Instead, the output that depends on a turn stays in the client's
-// buffer (internal/feature/output) until the turn is durable. Turns become durable in order, so one number, gate.durable, says what may be
+// buffer (server/internal/output) until the turn is durable. Turns become durable in order, so one number, gate.durable, says what may be
 // sent.
 //
 // These invariants hold between two commands:

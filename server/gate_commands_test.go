@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/transport"
+	"github.com/evald/evald/tests/testutil/corpus"
 )
 
 // A gateProbe is a server whose commits become durable only in sync. Its methods run on the loop.
@@ -100,7 +100,7 @@ func (p gateProbe) wantHeld(what, text string, turn uint64) {
 // TestGateHoldsEveryDataCommand replays the recorded data commands while all keys are uncommitted. The reply to a write waits for that
 // write, and so does a read of each key that it has changed. Every other reply waits for the keys that it has read.
 func TestGateHoldsEveryDataCommand(t *testing.T) {
-	files, err := corpus.Glob("../command/testdata")
+	files, err := corpus.Glob("../engine/command/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestGateHoldsEveryDataCommand(t *testing.T) {
 		checked[p.checkDataCommand(c, strings.Fields("XIDMPRECORD s p 1 1-1"))] = true // its recorded call changes nothing
 		for _, spec := range p.s.table.All() {
 			if isKeyCommand(spec) && !checked[spec] {
-				t.Errorf("got no effective call of %s, want one in command/testdata", spec.FullName())
+				t.Errorf("got no effective call of %s, want one in engine/command/testdata", spec.FullName())
 			}
 		}
 	})

@@ -11,9 +11,9 @@ package server
 // A handler adds the rows that its arguments name, as EVALSHA, AUTH and CONFIG GET do.
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // settingsTurn returns the newest turn with such a row on which the reply to spec depends, or 0. spec is nil for an unknown command.

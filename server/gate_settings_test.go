@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // settled reports what a new client is told when it sends line: its reply, or "" if that waits for a commit.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // memoryStore is a Store whose commits become durable when the test says so.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/sharding"

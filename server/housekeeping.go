@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"

@@ -6,9 +6,9 @@ package server
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
 )
 
 type indexWaits struct {

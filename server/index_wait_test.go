@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/engine/datatype/search"
+	"github.com/evald/evald/engine/storeformat"
 )
 
 // busyIndexes have work that never ends.

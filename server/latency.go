@@ -5,7 +5,7 @@ package server
 import (
 	"time"
 
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/internal/stats"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
 )
 
 // onlyPlanted keeps real delays out of LATENCY.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // TestUnitsTooLargeAreUndone: the whole script or transaction goes, also what would have been within the limit.

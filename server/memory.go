@@ -3,11 +3,11 @@ package server
 import (
 	"runtime/debug"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // Figures are what a monitoring system reads of a server.

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/evald/evald/command"
+import "github.com/evald/evald/engine/command"
 
 // This file feeds finished calls to whatever observes them.
 

@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/cluster/shard/mesh"
+	"github.com/evald/evald/persistence/archive/host"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"

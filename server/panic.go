@@ -6,10 +6,10 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/trigger"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // A bug in a command must not stop the server. Its panic is caught where the command's unit began. The unit

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // syncBuffer is a log that the test and the server share.

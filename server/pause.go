@@ -3,9 +3,9 @@ package server
 import (
 	"math"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 )
 
 // During CLIENT PAUSE, commands wait in their connections, and no key expires or is evicted. Only the methods

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/internal/wire/quote"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // pausing is a server whose loop the test takes the part of, with a clock of the test's and a few clients.

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 	"github.com/evald/evald/server/internal/session"
 )

@@ -1,6 +1,6 @@
 package server
 
-// Where live queries (internal/feature/live) meet connections, users, roles and the loop.
+// Where live queries (server/internal/live) meet connections, users, roles and the loop.
 
 import (
 	"fmt"
@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/live"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/live"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 )
 

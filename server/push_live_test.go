@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/pubsub"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const liveFunctions = `#!lua name=views

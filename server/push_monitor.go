@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/server/internal/redact"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // A client that reacts to a message must not find an older value in its cache. A follower applies many of the leader's commands as one

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/pubsub"
 )
 

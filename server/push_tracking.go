@@ -4,8 +4,8 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/session"
 )

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 )
 
 // beacon writes the key "beacon" every 10 ms.

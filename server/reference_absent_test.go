@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/docpage"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/docpage"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const absentIntro = `# Absent commands and options

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/docpage"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/tests/testutil/docpage"
 )
 
 var writeReference = flag.Bool("write", false, "regenerate docs/reference/commands.md")

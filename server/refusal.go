@@ -16,7 +16,7 @@ package server
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // modeCommands change how the following commands of a connection run.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 const clusterDown = "-CLUSTERDOWN The cluster is down"

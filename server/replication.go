@@ -5,10 +5,10 @@ package server
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/transport"
 )

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // The registry of named rows must agree with the sources that a server registers.

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/rdbfile"
 )

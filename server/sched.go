@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/poll"
 )

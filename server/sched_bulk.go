@@ -3,8 +3,8 @@ package server
 // A change of many elements can be preempted at two further stages: while the leader encodes its rows, and while a follower applies them.
 
 import (
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 )
 
 // prepareRows encodes the rows of a client's unit before it ends, if they are many. It can raise engine.Conflict.

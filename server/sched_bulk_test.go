@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // countingStore counts the rows of each batch, and keeps none.

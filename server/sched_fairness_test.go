@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestLongPipelineLetsOthersIn: a client that has sent a thousand commands at once does not run them in one go.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/poll"
 )
 

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // restCounter counts the loop's polls and rests since its last event.

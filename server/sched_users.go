@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/internal/info"
 )
 

@@ -3,8 +3,8 @@ package server
 import (
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
 )
 

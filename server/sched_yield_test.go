@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // heldCommand holds a long command at one of its places of rest. So it is certain that the commands in between have been

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/lua/keycheck"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/server/internal/keycheck"
 	"github.com/evald/evald/server/internal/scriptlint"
 	"github.com/evald/evald/server/logs"
 )

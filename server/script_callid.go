@@ -3,8 +3,8 @@ package server
 // This file connects the table of call ids with the event loop.
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/callid"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/server/internal/callid"
 )
 
 // callIDShare limits call ids to 5% of maxmemory, since they displace keys.

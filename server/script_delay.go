@@ -1,14 +1,14 @@
 package server
 
-// The loop's part in measuring what calls of scripts wait for. internal/feature/delay does the accounting, on the clock of Env.Nanotime.
+// The loop's part in measuring what calls of scripts wait for. scripting/delay does the accounting, on the clock of Env.Nanotime.
 
 import (
 	"sync/atomic"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/stats"
 )

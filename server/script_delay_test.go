@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/delay"
 )
 
 // plantedDelay is the length of a planted delay. It passes on the server's clock only, and dwarfs any real delay of the test.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server/internal/gctuner"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // The server is told of a cgroup that has 128 MB more than the process uses. The room for scripts shrinks with what other tests have left

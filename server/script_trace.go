@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // SlowRun is a run of a script or function that took long, for a tracing system. It has neither keys nor arguments.

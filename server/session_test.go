@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/tests/testutil/corpus"
 )
 
 // TestSessions runs the files of testdata/sessions, which are about connections and the server's own commands, over pipes and over TCP.

@@ -6,10 +6,10 @@ package server
 import (
 	"strconv"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // partProtocol precedes the caller's RESP version in the handshake of a connection that asks for parts. Those are in RESP3.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A shutdown that stops a script drops the open turn. The empty commit that confirms reads has the number of that turn, so it would

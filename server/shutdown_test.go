@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // interruptScript returns a script that delays a shutdown. The server has got what one Ctrl-C sends to a shard, and a later SIGTERM.

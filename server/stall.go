@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/base/backlog"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/backlog"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/internal/info"
 )
 

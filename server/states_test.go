@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/corpus"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/corpus"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestStates compares the refusals of a server with a full disk (misconf) and of a replica (readonly) with those of a real Redis. evald has

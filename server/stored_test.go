@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // restarted starts a server on the rows that m has committed.

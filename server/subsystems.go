@@ -5,11 +5,11 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/delay"
-	"github.com/evald/evald/internal/feature/live"
+	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/account"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/live"
 	"github.com/evald/evald/server/internal/session"
 	"github.com/evald/evald/server/internal/stats"
 )

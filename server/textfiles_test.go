@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/textforms"
+	"github.com/evald/evald/tests/testutil/textforms"
 )
 
 func writeText(t *testing.T, path, text string) {

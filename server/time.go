@@ -1,13 +1,13 @@
 package server
 
-// The loop's part in keeping server time correct. internal/base/clock has the rules, and docs/operate/time.md the guarantees.
+// The loop's part in keeping server time correct. internal/clock has the rules, and docs/operate/time.md the guarantees.
 
 import (
 	"log/slog"
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 )
 
 // tickIfStale is called after input has been read. If the process has paused since the last tick, the input may be newer than

@@ -1,16 +1,16 @@
 package server
 
-// Where triggers and jobs (internal/feature/trigger) meet connections, users and the loop.
+// Where triggers and jobs (scripting/trigger) meet connections, users and the loop.
 
 import (
 	"maps"
 	"math"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/acl"
 )
 

@@ -1,10 +1,10 @@
 package server
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/account"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/stats"
 )
 

@@ -2,7 +2,7 @@ package server
 
 // This file reports to Options.OwnerNeeds which permissions the code of libraries uses. It runs on the event loop.
 
-import "github.com/evald/evald/command"
+import "github.com/evald/evald/engine/command"
 
 // reportsNeeds reports whether the permissions that a call needs are wanted.
 func (c *conn) reportsNeeds(x *command.Ctx) bool {

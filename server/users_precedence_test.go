@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/server/internal/account"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 const adminLine = "user admin on >admin ~* &* +@all"

@@ -5,7 +5,7 @@ package server
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/rest"
 )

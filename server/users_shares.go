@@ -1,12 +1,12 @@
 package server
 
-// INFO shares: who holds the most of each limit that users share (internal/base/fair). The loop runs this file.
+// INFO shares: who holds the most of each limit that users share (internal/fair). The loop runs this file.
 
 import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 	"github.com/evald/evald/server/internal/info"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // textClient returns a function that runs a command on a new server, and returns the text of its reply or error.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // await polls a condition on the event loop.

@@ -1,4 +1,4 @@
-# The long checks of `make checks`, except those that need files of other projects. internal/testutil/lint checks that none is missing.
+# The long checks of `make checks`, except those that need files of other projects. tests/testutil/lint checks that none is missing.
 name: Long checks
 
 on:

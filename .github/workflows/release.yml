@@ -39,7 +39,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - name: Check that the tag is the version of the source
-        run: grep -Fx "const Release = \"${GITHUB_REF_NAME#v}\"" internal/base/version/version.go
+        run: grep -Fx "const Release = \"${GITHUB_REF_NAME#v}\"" internal/version/version.go
       - run: make release-check vulncheck
       - run: make dist image-test deb-test # one call, so that dist is built once
       - uses: actions/upload-artifact@v6

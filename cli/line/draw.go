@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/text/width"
 
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/termtext"
 )
 
 // place is a position on the terminal: rows below that of the prompt, and a column.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/termtext"
 )
 
 // ErrInterrupted is returned after Ctrl-C.

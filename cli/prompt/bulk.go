@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // sendInput copies the input byte for byte, except for two forms of text that are not valid RESP: what begins with a byte order

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

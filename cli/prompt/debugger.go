@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli/line"
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

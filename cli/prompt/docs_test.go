@@ -9,7 +9,7 @@ import (
 
 // The scaffold has hints, even if another function of its library has an invalid header.
 func TestScaffoldHints(t *testing.T) {
-	source, err := os.ReadFile("../../project/template/NAME.lua")
+	source, err := os.ReadFile("../../scripting/project/template/NAME.lua")
 	if err != nil {
 		t.Fatal(err)
 	}

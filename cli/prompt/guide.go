@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/textforms"
+	"github.com/evald/evald/tests/testutil/textforms"
 )
 
 // echoServer replies each command's words.

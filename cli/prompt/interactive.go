@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/cli/line"
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // Terminal is the terminal of a person.

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // batch is the number of keys that a SCAN looks at. It keeps other clients waiting for less than a millisecond.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
 )
 

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/base/termtext"
-	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/internal/termtext"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )

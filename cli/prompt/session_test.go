@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/tcpconn"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // serve answers clients as a function says, for each connection a new one, and returns the address.

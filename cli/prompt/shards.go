@@ -7,9 +7,9 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // dialNode logs in to a node as the session has. It speaks RESP2, so no push message comes between the replies.

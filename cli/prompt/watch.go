@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/evald/evald/internal/base/bytesize"
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/base/termtext"
+	"github.com/evald/evald/internal/bytesize"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/internal/termtext"
 )
 
 // stat prints a line with the server's load each second.

@@ -9,7 +9,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/internal/kernel"
 )
 
 // Count returns the number of bits set.

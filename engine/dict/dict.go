@@ -23,7 +23,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"github.com/evald/evald/internal/base/siphash"
+	"github.com/evald/evald/internal/siphash"
 )
 
 // Entry points at the first byte of an entry's block. The dict keeps the block alive unless it is weak. It never writes to it.

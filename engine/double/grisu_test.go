@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // These are replies of Redis 8.8. Append prints other digits for those of the first three lines.

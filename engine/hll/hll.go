@@ -15,8 +15,8 @@ import (
 	"errors"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/kernel"
-	"github.com/evald/evald/internal/base/murmur"
+	"github.com/evald/evald/internal/kernel"
+	"github.com/evald/evald/internal/murmur"
 )
 
 const (

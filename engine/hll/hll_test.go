@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/internal/testutil/transcript"
+	"github.com/evald/evald/tests/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/transcript"
 )
 
 // digest shows short strings whole and long ones by hash.

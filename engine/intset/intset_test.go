@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func same(t testing.TB, b []byte, model []int64) {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testheap"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testheap"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // TestAgainstModel grows maps to three levels and empties them again.

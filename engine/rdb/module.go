@@ -7,7 +7,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // ModuleNameLength is the length of every module type's name in a payload.

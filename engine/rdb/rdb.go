@@ -18,7 +18,7 @@ import (
 	"errors"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/internal/kernel"
 )
 
 const (

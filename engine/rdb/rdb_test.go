@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/liveredis"
 )
 
 var record = flag.Bool("record", false, "record goldens from a redis-server in PATH")

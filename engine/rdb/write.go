@@ -12,7 +12,7 @@ import (
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/listpack"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // DefaultListNode is Redis's list-max-listpack-size.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/transcript"
+	"github.com/evald/evald/tests/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/transcript"
 )
 
 const transcriptLimits = 10 // stream-node-max-entries of the recording

@@ -1,6 +1,6 @@
 package zset
 
-import "github.com/evald/evald/internal/base/siphash"
+import "github.com/evald/evald/internal/siphash"
 
 // A Builder makes a set from distinct members. It is fastest if they come in the set's order. Unlike Stage it checks the order as it
 // goes, which leaves less work for the end.

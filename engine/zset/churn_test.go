@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // TestChurn uses few distinct scores, so that searches read the separators' members.

@@ -16,7 +16,7 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/evald/evald/internal/base/siphash"
+	"github.com/evald/evald/internal/siphash"
 )
 
 // Sorted is a sorted set. The zero value is an empty one.

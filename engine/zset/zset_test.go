@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 type pair struct {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/exampletest"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/exampletest"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const _ = testtier.SlowPackage

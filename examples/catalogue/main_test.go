@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client"
-	"github.com/evald/evald/internal/testutil/exampletest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/exampletest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

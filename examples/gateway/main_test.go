@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/exampletest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/exampletest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/exampletest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/exampletest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

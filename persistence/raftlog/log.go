@@ -21,7 +21,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/persistence/wal"
 )
 

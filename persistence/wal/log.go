@@ -21,7 +21,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // Options say where a log is, and how large its files are.

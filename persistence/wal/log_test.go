@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func testOptions(fs vfs.FS) Options { return Options{FS: fs, Seed: 5, FileSize: 8 << 10} }

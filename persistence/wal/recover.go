@@ -10,7 +10,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // run is a row of records in a file, numbered without a gap.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // TestRestartsWithoutWrites crashes a log whose owner has checkpointed every record that is on disk, and restarts it twice. A

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func must(t *testing.T, err error) {

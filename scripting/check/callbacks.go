@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/scripting/types"
 )
 

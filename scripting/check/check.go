@@ -22,11 +22,11 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/lua/luasource"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/scripting/luasource"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripting/types"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/datatype/jsondoc"
-	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/jsondoc"
+	"github.com/evald/evald/engine/datatype/search"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"

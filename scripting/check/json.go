@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/jsondoc"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/calendar"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 

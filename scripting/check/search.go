@@ -5,8 +5,8 @@ package check
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 

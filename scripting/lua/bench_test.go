@@ -16,7 +16,7 @@ import (
 
 	gopher "github.com/yuin/gopher-lua"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/liveredis"
 )
 
 var (

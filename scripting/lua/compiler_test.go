@@ -16,10 +16,10 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/scripting/internal/jit"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var loopTime = flag.Duration("loop-time", 0, "how long TestCompiledLoops generates programs; 0: a fixed number")

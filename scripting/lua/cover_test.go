@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // Coverage tells the lines that have run, and changes no result.

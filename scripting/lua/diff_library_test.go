@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 func TestLibraryDiff(t *testing.T) {

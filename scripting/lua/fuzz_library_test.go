@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/cputime"
 )
 
 const (

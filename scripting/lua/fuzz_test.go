@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/cputime"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var errTooLong = errors.New("too many steps")

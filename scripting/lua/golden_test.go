@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/liveredis"
 )
 
 var record = flag.Bool("record", false, "record the answers in testdata/lib anew, from a redis-server started for it")

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 var recordHostile = flag.Bool("record-hostile", false, "record in testdata/hostile.txt how each script ends")

@@ -7,7 +7,7 @@ import (
 	"math"
 	"unsafe"
 
-	"github.com/evald/evald/internal/base/libm"
+	"github.com/evald/evald/internal/libm"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 

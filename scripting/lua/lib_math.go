@@ -5,7 +5,7 @@ package lua
 import (
 	"math"
 
-	"github.com/evald/evald/internal/base/libm"
+	"github.com/evald/evald/internal/libm"
 )
 
 func (l *library) openMath(s *State) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // allProtos returns p and the functions in it.

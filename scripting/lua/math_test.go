@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/liveredis"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // Scripts truncate these results, so an error in the last bit changes an integer.

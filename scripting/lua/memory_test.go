@@ -4,7 +4,7 @@ package lua
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/tests/testutil/testheap"
 )
 
 // TestMemoryTruth compares the bytes counted with what the Go heap has grown by.

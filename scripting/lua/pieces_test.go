@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // running returns a state that behaves as one with a run under way, whose host is asked all the time.

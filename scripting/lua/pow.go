@@ -5,7 +5,7 @@ package lua
 import (
 	"math"
 
-	"github.com/evald/evald/internal/base/libm"
+	"github.com/evald/evald/internal/libm"
 )
 
 // power is C's pow, including the sign of a NaN, which tostring shows.

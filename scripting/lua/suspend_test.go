@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // interrupter suspends runs wherever OnSlice is called, at random, and runs other scripts in between.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/scripting/luasource"
 )
 
 // Includes returns an annotation file that declares the shared variables of flattened sources as globals. It skips invalid sources.

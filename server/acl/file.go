@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/textfile"
 )
 
 // fileError is everything that is wrong with an aclfile.

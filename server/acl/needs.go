@@ -5,7 +5,7 @@ package acl
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // RulesFor returns rules that allow a call, and the same call with similar keys and channels.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Parser reads rules. Each rule is one word and changes a user, or one of the user's selectors.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // randomRules returns rules that a parser accepts in this order.

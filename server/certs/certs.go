@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/textfile"
 )
 
 // Settings are the tls- parameters of redis.conf that a TLS configuration depends on.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/textforms"
 	"github.com/evald/evald/server/certs"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/textforms"
 )
 
 // TestLoadErrors holds that a wrong file is named, by its parameter too.

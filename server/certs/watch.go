@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/textfile"
 )
 
 const pollInterval = time.Second

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/certtest"
 )
 
 // watched is a watcher that the test polls, on files that are laid out as Kubernetes mounts a Secret.

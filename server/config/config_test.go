@@ -37,7 +37,7 @@ func TestValuesAreRead(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	program, _ := filepath.Glob("../../internal/app/*.go")
+	program, _ := filepath.Glob("../../cli/app/*.go")
 	subsystems, _ := filepath.Glob("../internal/*/*.go")
 	files = append(append(files, program...), subsystems...)
 	read := map[string]bool{}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // Setting is one line of redis.conf, or one option.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // probabilistic declares the parameters of the bundled module bf under RedisBloom's names. The module reads the aliases.

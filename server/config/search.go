@@ -5,7 +5,7 @@ package config
 import (
 	"strconv"
 
-	"github.com/evald/evald/internal/base/searchsetting"
+	"github.com/evald/evald/engine/datatype/searchsetting"
 )
 
 func searchParameters() (list []Parameter) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // Deleted is the only rule of a "user" line that cancels the line of an included file.

@@ -17,7 +17,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // The levels of Redis. An error is a warning there.

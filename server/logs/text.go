@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/evald/evald/internal/base/printable"
+	"github.com/evald/evald/internal/printable"
 )
 
 // text is a slog.Handler that writes lines for people:

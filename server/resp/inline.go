@@ -3,7 +3,7 @@ package resp
 import (
 	"bytes"
 
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // inline reads a command that is one line of words, as people type it into telnet. ok is false if the line

@@ -8,8 +8,8 @@ package resp
 import (
 	"bytes"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Limits on what a client may announce. An announced length reserves no memory: buffers grow as bytes arrive.

@@ -3,9 +3,9 @@ package resp
 import (
 	"strconv"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Writer writes replies as the client gets them: it implements command.Reply and appends to Buf. The zero

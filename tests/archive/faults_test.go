@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/s3mock"
 )
 
 func TestRestoreThroughFaults(t *testing.T) {

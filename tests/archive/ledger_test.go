@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/s3mock"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/persistence/archive/host"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/s3mock"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // appendEntry adds "number:server time" to a list, and counts it.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/persistence/archive/host"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/s3mock"
 )
 
 func TestSilentArchiveStopsNeitherWritesNorShutdown(t *testing.T) {

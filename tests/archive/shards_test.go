@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/archive"
-	"github.com/evald/evald/internal/feature/archive/bucket"
-	"github.com/evald/evald/internal/feature/archive/host"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/persistence/archive"
+	"github.com/evald/evald/persistence/archive/bucket"
+	"github.com/evald/evald/persistence/archive/host"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // releaseTime returns when a shard has last committed the release of slots.

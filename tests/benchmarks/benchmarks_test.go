@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // make benchmarks prints the name and the comment of each line.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 // slowScript takes a time that is in proportion to ARGV[1]. It reads and writes its own key.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // lockScript takes a lock, and the next call releases it.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 // shuffled is one client with pipelines of 16, in which # becomes each number below 10,000 once.
@@ -46,7 +46,7 @@ func documents(t *testing.T) {
 	if last := servers[len(servers)-1]; !last.Evald {
 		goTest(t, "tests/documents", "ValkeyJSON", "-binary", measure.Evald(t), "-valkey", last.Path, "-module", measure.Module(t))
 	}
-	section(t, func(t *testing.T) { goTest(t, "internal/datatype/jsondoc", "LogLittle") }, "WAL bytes")
+	section(t, func(t *testing.T) { goTest(t, "engine/datatype/jsondoc", "LogLittle") }, "WAL bytes")
 }
 
 // search compares writes without an index with the peers, such as a build without search, and selective queries at two sizes.

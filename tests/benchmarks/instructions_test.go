@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // instructions counts the user-space instructions of a request under Valgrind. On an idle machine, the count varies far less

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A latencyLoad is one row of the table.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // generate runs evald bench, which alternates between the servers.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 // A messageRoute names the nodes of a publisher and a subscriber. Node 0 is the leader.

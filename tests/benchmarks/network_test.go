@@ -16,10 +16,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // overTLS runs redis-benchmark with client certificates. The keys are RSA, whose handshakes are part of the result.

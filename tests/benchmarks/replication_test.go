@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func replicatedSet(i int) []string {

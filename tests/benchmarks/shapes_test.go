@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 // A shape is a value, and the commands that make it. Their key is left out.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 const (

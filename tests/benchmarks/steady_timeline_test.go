@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 func steadyTimeline(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // memory compares RssAnon after loading the same keys, and its growth since the start. The keys come as commands, because a script would

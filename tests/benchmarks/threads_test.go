@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // A threaded is a server, or the leader of a Raft group, with one setting of io-threads.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 const typeWorkloads = "hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd"

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const toggleLock = `if redis.call('SET', KEYS[1], 'me', 'NX', 'PX', 30000) then return 1 end return redis.call('DEL', KEYS[1])`

@@ -1,6 +1,6 @@
 package beside
 
-import "github.com/evald/evald/client/respclient"
+import "github.com/evald/evald/internal/wire/respclient"
 
 // mirror keeps the type and text of each key in another database. It also reads the cell, so that it conflicts with
 // preempted scripts where its cause does not.

@@ -20,13 +20,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/base/ctxtime"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/testutil/ledger"
-	"github.com/evald/evald/internal/testutil/netlab"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/slots"
+	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/tests/testutil/ledger"
+	"github.com/evald/evald/tests/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

@@ -13,7 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // patience is how long a client waits for a reply before it gives the connection up.

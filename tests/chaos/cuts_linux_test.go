@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/netlab"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func (r *run) must(n *node, args ...string) string {

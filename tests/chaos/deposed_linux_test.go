@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/netlab"
 )
 
 // Leaders are cut off under writes, one after the other. No node restarts or reloads, so the digests at the end compare keyspaces that were

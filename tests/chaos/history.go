@@ -13,7 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/ctxtime"
 )
 
 // longHistory is the number of operations from which a run spends CPU time on checks while its clients are working.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/netlab"
 )
 
 func nameOf(machine int) string { return fmt.Sprintf("node%d.test", machine) }

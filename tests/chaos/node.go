@@ -16,7 +16,7 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // A node is one machine of the cluster: a network, a disk, and the process that runs now.

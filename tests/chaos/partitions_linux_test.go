@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/ledger"
-	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/ledger"
+	"github.com/evald/evald/tests/testutil/netlab"
 )
 
 // The defaults suit a busy machine. TCP retransmits 12.6 s and 25.4 s after a loss, so a connection that waits for that fails them too.

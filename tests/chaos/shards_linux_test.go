@@ -21,13 +21,13 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/cli/rebalance"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/testutil/ledger"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/tool/rebalance"
-	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/engine/slots"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/ledger"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 const movesPerMinute = 10 // fewer prove too little

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/netlab"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var driver = flag.String("driver", "", "a further program for TestBlackHoledLeader, which behaves like blackhole.py")

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // A node that was suspended has heard nobody for a while, which says nothing about the others.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // as runs one command on a new connection of the default user.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var deposedKeys = flag.Int("deposed-keys", 10_000, "keys with which TestDeposedLeader runs")

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // newReader returns a client that reads from a follower.

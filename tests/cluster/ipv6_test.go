@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // evald cluster status prints IPv6 addresses without brackets, as Redis does. Every subcommand takes them back.

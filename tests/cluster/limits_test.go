@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // A subscriber that does not read loses its connection to the follower, whichever node's limit it has reached.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // A node that was down while the password changed must not forward a write for the old one, even before it has

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // Every node has a peer port of its own. The last one is added later, and the second one changes its port.

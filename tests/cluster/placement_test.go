@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestPriorityAndNonVotingReplica(t *testing.T) {

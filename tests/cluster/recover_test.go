@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // TestRecoverFromOneSurvivor follows the runbook in docs/operate/recovery.md after kill -9 of every node.

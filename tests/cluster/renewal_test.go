@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // mountSecret puts a certificate of a into dir, and swaps the link ..data to it as Kubernetes does.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var maxMemory = flag.Int("maxmemory", 0, "MB with which TestRestartMemory runs; 0: it does not")

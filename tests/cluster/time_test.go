@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // serverTime returns the time of the node at addr, and how far it is at least from this machine's wall clock.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // TestTLS runs a cluster whose nodes speak TLS to each other, beside clients with and without. A node whose certificate

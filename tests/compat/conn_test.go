@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // epoch is the time of all recordings, 2080-01-01 in microseconds. A server's clock cannot be set back.

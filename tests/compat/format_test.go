@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var before070 = flag.String("before-0.7.0", "", "a `binary` of an earlier release; default: some that are built from the git history")

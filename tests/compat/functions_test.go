@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func functionReplies(t *testing.T, b build, promised facts) facts {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func serverNames(t *testing.T, b build, promised facts) facts {

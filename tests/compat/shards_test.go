@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func shardsFixture(name string) fixture { return fixture("shards/" + name) }

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var fixtureFlag = flag.String("fixture", "", "with -record: the `name` of the fixture, store-N or raft-N")
@@ -34,7 +34,7 @@ type fixture string
 // fixtures names one fixture for each format that the working tree can read, so a new format fails without one.
 func fixtures(t *testing.T) (all []fixture) {
 	for _, f := range []struct{ kind, file, constant string }{
-		{"store", "internal/base/storeformat/storeformat.go", "Current"}, {"raft", "replica/entry.go", "entryVersion"},
+		{"store", "engine/storeformat/storeformat.go", "Current"}, {"raft", "cluster/replica/entry.go", "entryVersion"},
 	} {
 		m := regexp.MustCompile(f.constant + ` += V?(\d+)`).FindStringSubmatch(readFile(t, filepath.Join(root, f.file)))
 		if m == nil {

@@ -9,7 +9,7 @@ import (
 
 // testErrors shows the scaffold's hints, two errors with one code, and a dry run that is rolled back.
 func testErrors(t *testing.T, browser context.Context, s *site) {
-	scaffold, err := os.ReadFile("../../project/template/NAME.lua")
+	scaffold, err := os.ReadFile("../../scripting/project/template/NAME.lua")
 	if err != nil {
 		t.Fatal(err)
 	}

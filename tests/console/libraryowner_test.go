@@ -3,7 +3,7 @@ package console
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestLibraryOwnerAndCaller(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var keys = flag.Int("keys", 100_000, "keys of TestManyKeys")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // faint returns the texts of a page whose colour is too close to what lies behind them (WCAG 2, level AA), "wide" if the page

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func testShards(t *testing.T, browser context.Context, bin string) {

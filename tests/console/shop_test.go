@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // stock has a mistake: some callers say nothing of how many there are.
@@ -38,7 +38,7 @@ func openShop(t *testing.T, s *site) {
 		"ACL SETUSER shop on >a ~product:* ~cart:* +@read +@write +fcall -@dangerous",
 		"ACL SETUSER reports on >a %R~* +@read +xrevrange -keys", "ACL SETUSER old off", "FCALL lb_create 2 lb:{chess} lb:{chess}:info",
 		"FCALL lb_create 2 lb:{go} lb:{go}:info", "FCALL lb_create 2 lb:{weekly} lb:{weekly}:info")
-	template, err := os.ReadFile("../../project/template/NAME.lua") // what evald new makes
+	template, err := os.ReadFile("../../scripting/project/template/NAME.lua") // what evald new makes
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // awaitDeadline waits until the shelf of the selected database has been woken.

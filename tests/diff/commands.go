@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Commands are random calls of all data commands, right and wrong ones, for tests that compare with no other server: what is new,

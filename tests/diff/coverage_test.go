@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // TestEveryCommandIsGenerated makes sure that the differential run calls every data command but those named here.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // generator makes random commands from the declarations' syntax.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // The functions of the table redis treat odd arguments as those of Redis 8.8 do.

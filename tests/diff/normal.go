@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // A comparer compares the replies of one round. It must see all of them, in order.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // parseReply reads words. Brackets enclose an array, a first character of + - : or , gives the type, and ~ stands for a space.

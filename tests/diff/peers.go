@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 var (

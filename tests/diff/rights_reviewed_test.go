@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // reviewed is a difference between 7.0.15 and this server that is meant to be, and why.

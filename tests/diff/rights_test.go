@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 var decisions = flag.Int("decisions", 5000, "how many decisions about users' rights to compare")

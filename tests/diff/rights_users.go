@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // users makes random ACL rules, right and wrong ones, about the commands, keys and channels that the generator calls with.

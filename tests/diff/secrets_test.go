@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // Comparing with Redis does not find what both get wrong. Here evald is compared with itself: two servers differ only in the keys that a

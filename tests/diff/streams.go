@@ -3,7 +3,7 @@ package diff
 import (
 	"strconv"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Consumer groups. Calls drawn from the syntax seldom meet in a group, so these are drawn as a client would make them. The consumers of

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Values for the arguments of commands, by the argument's name in the command's syntax. Pools are small, so that commands meet.

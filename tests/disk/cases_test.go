@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var everyCase = flag.Bool("every-case", false, "try every way out of every kind of full disk")

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const createIndex = "FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC t TAG w TEXT"

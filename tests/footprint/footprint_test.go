@@ -13,11 +13,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/testheap"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/testheap"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const _ = testtier.SlowPackage

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // prepared has a *preparation for each name that once has got.

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/generate"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/cli/generate"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // randomLibrary returns a library of four functions, as the header parser reads it.

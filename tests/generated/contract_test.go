@@ -14,9 +14,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/generate"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/cli/generate"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const _ = testtier.SlowPackage

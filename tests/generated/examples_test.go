@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/exampletest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/exampletest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestExpress(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestTypeScriptOverHTTP(t *testing.T) {

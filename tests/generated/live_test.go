@@ -23,10 +23,10 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
 )
 
 // watchers are the running programs.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/evald/evald/cli/generate"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/generate"
 	"github.com/evald/evald/scripts"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // command runs a program in a folder, with more variables. It returns what the program printed.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // scenarioCache is a cache, and the gets that run in the background. scenarios/cache.txt describes the operations.

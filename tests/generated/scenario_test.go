@@ -44,9 +44,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // request asks a runner to apply Op to the object Self. If As is set, the runner keeps the result under that name.

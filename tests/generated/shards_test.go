@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var onShards = flag.Bool("shards", false, "run the tests of the three clients over cluster drivers")

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // Every package upgrades an older library before its first call, and never replaces a newer one. Each case has its own server, because a

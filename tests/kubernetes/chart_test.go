@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/evald/evald/internal/base/version"
+	"github.com/evald/evald/internal/version"
 )
 
 const (

@@ -20,9 +20,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/netlab"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 type pod struct {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // cli runs evald cli in a pod until its output has a text. A busy machine can cause an election at any time.

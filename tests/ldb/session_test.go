@@ -12,11 +12,11 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // A file has the sessions of one subject:

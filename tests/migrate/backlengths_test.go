@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // backLengths moves elements whose listpack encoding differs between Redis 7 and the newer peers.

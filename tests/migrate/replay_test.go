@@ -10,8 +10,8 @@ import (
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // The script takes its recorded path only if the field's TTL and the entry's idle time are as they were years ago.

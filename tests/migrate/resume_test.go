@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
 )
 
 // many makes enough keys for several pages and saves of the state, in two databases.

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const accounts, balance = 5000, 1000

@@ -14,9 +14,9 @@ import (
 
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/datatype/modules"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/scripts/modules"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 //go:embed testdata/lab.lua
@@ -30,7 +30,7 @@ func blocks(t *testing.T, page string) (list []string) {
 func TestGuides(t *testing.T) {
 	c, guide := serve(t), blocks(t, "modules.md")
 	ring := guide[0]
-	template, err := os.ReadFile("../../project/module/NAME.lua")
+	template, err := os.ReadFile("../../scripting/project/module/NAME.lua")
 	if strings.ReplaceAll(string(template), "NAME", "ring") != ring || strings.Count(ring, "\n") >= 100 {
 		t.Error("the example must be that of evald new --module, in under 100 lines", err)
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 const (

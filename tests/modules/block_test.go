@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // waitingModule pops the members of sorted sets whose score, a time, has come. Each run of a callback calls ECHO.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const overBudget = "...ERR the command needs more memory than query-max-memory allows..."

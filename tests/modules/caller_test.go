@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/project"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 const callerHead = "#!lua name=m\nlocal module = redis.register_module{}\n"

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // The restriction is that of systemd's MemoryDenyWriteExecute. It cannot be lifted, so the test runs in a child process.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // count(-1) never returns.

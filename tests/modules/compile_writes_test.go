@@ -12,9 +12,9 @@ import (
 
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const writesHead = `#!lua name=writes

@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // An alarm counts its wake-ups, and then does what its field action names.

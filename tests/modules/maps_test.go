@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // playGuide loads the library in the first block of a page, and compares the session in the second.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const hog = `#!lua name=hog

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 var module = flag.String("module", "", "the `path` of redisbloom.so")

@@ -16,12 +16,12 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/datatype/modules"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/scripts/modules"
 	"github.com/evald/evald/tests/diff"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // A family has the commands for one type. A word that begins with % is drawn from that pool, and KEY is one of two keys.

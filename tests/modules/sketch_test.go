@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/corpus"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/corpus"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // To record the files, add: -args -record -against HOST:PORT, a Redis with RedisBloom.

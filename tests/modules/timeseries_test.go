@@ -13,10 +13,10 @@ import (
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 const (

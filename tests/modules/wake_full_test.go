@@ -3,7 +3,7 @@ package modules
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // An expired lease must return to its queue, or workers could not free any memory.

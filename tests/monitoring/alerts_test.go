@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
-	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/metrics"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var alerts = flag.Bool("alerts", false, "cause the condition of every alert, and see a real Prometheus fire it")

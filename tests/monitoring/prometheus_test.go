@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // prometheus is the address of a Prometheus that evaluates the published rules.

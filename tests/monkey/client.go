@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // client is one user's connection after the other. It does not match replies to commands: it sends, waits a moment for any answer, and goes

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 )
 
 // console is the test's own connection. It has every right and comes over the Unix socket, which no CONFIG SET can close.

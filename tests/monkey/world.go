@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // world is one server after the other on the same data, and everybody who torments them.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // commands are an operator's, with what each replies in every outage.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // A function touches no key and tells no channel that is not among those it is given: it is called by a

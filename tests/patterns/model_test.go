@@ -14,8 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // modeler runs one model against one server.

@@ -20,9 +20,9 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestMain lets this test binary be evald, for a process of its own in the terminal.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func shardFlags(more ...string) []string {

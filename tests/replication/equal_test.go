@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // irreproducible are the commands with different results in docs/operate/replication.md, and one that stops the link: LSET with an

@@ -12,13 +12,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // awaitProgress waits for new writes of count, and checks that no read sees half of one.

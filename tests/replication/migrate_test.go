@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/certtest"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/tcpproxy"
+	"github.com/evald/evald/tests/testutil/certtest"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
 )
 
 // TestGuide runs the steps of docs/operate/migrate.md while a client writes. A comment quotes a part of its command's output.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // blobModule's load does not restore the bytes that save has seen, as a codec may.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/tests/diff"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // arranged runs each call on its own key, and returns the replies. An error begins with "error".

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/netlab"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/netlab"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TCP retransmits about 13 and 26 seconds after a loss, so the default leaves a link that relies on it down for long.

@@ -3,7 +3,7 @@ package replication
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // A retry after a cutover finds the message, whether a snapshot, a command or a whole key has carried it.

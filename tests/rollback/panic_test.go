@@ -4,9 +4,9 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/inprocess"
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/tests/diff"
+	"github.com/evald/evald/tests/testutil/inprocess"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 var panicRounds = flag.Int("panic-rounds", 3000, "commands that TestPanickingCommandsLeaveNoTrace runs")

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/enginetest"
 )
 
 // store is a server.Store in memory: what is committed is durable at once.

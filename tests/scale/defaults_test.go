@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 var large = flag.Bool("large", false, "run the cases that take gigabytes and minutes")

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // fill makes those of the large values that a command names, each with ARGV[1] elements or 100 times as many bytes.

@@ -3,8 +3,8 @@ package shards
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {

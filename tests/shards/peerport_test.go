@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // Three machines with two replicated shards, and one more that joins. Each peer port is 4 above its client port, which is in the block of

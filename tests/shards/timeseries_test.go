@@ -3,7 +3,7 @@ package shards
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestTimeSeriesOfAllShards(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/zonetest"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/zonetest"
 )
 
 func TestLoadedZonesReachEveryNode(t *testing.T) {

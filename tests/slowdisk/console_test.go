@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/console"
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/console"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // fullStore refuses all writes.

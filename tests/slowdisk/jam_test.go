@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 // startWithStallableSyncs starts a server whose every sync waits from stall until release.

@@ -21,11 +21,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testwait"
-	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/metrics"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const timeout = testwait.Timeout

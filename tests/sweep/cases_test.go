@@ -10,11 +10,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/redistest"
-	"github.com/evald/evald/internal/testutil/testtier"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/redistest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 //go:embed cases.txt

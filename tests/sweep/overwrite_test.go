@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/measure"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestOverwrites measures a server that overwrites random keys with incompressible values at full speed. Each server runs all its

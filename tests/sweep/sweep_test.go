@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/tests/testutil/measure"
 )
 
 var profile = flag.String("profile", "", "write evald's CPU profile of the last mode to this file")

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/base/version"
+	"github.com/evald/evald/internal/version"
 )
 
 func TestBenchLeavesNoJobs(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
 )
 
 // lab is a server whose clock stands at 1,800,000,000 s, a Friday at 08:00 UTC.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.

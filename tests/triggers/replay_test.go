@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/resp"
 )

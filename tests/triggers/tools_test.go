@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/tests/testutil/proctest"
 )
 
 func TestTools(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/base/calendar"
-	"github.com/evald/evald/internal/testutil/testtier"
-	"github.com/evald/evald/internal/testutil/zonetest"
+	"github.com/evald/evald/internal/calendar"
+	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/zonetest"
 )
 
 // loadZones gives Tokyo, which is at UTC+9, another offset, and adds the zone New/Town.

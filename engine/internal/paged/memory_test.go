@@ -12,8 +12,8 @@ import (
 
 	"github.com/evald/evald/engine/internal/paged"
 	"github.com/evald/evald/engine/zset"
-	"github.com/evald/evald/internal/base/siphash"
-	"github.com/evald/evald/internal/testutil/testseed"
+	"github.com/evald/evald/internal/siphash"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 type collection interface {

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/evald/evald/internal/base/siphash"
+	"github.com/evald/evald/internal/siphash"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 )
 
 // Quote renders bytes between double quotes, with escapes for all but printable ASCII.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/internal/kernel"
 )
 
 // Type is the type of an array's elements, which are little-endian.

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/internal/kernel"
 )
 
 // peek returns the bits from position at on: at least 57, and zeros beyond the end of b.

@@ -15,7 +15,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/engine/datatype/jsondoc"
 	"github.com/evald/evald/scripting/lua"
 )
 

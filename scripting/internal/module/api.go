@@ -6,9 +6,9 @@ package module
 import (
 	"errors"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/vectors"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/vectors"
 	"github.com/evald/evald/scripting/lua"
 )
 

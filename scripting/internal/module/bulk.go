@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/internal/kernel"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/lua"
 )

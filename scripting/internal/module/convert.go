@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"

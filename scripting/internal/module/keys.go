@@ -6,8 +6,8 @@ package module
 import (
 	"bytes"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // layouts has the declared fields of one type, such as "count" and "label:string", by version. It is replaced, never modified.

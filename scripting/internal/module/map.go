@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -7,8 +7,8 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/reserved"
-	"github.com/evald/evald/internal/datatype/vectors"
+	"github.com/evald/evald/engine/datatype/vectors"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -6,7 +6,7 @@ package module
 import (
 	"math"
 
-	"github.com/evald/evald/internal/base/murmur"
+	"github.com/evald/evald/internal/murmur"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/vectors"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/vectors"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )

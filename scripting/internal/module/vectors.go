@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/reserved"
-	"github.com/evald/evald/internal/datatype/vectors"
+	"github.com/evald/evald/engine/datatype/vectors"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -7,7 +7,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // MaxInteger is the magnitude up to which a Lua number holds every integer.

@@ -5,7 +5,7 @@ package signature
 import (
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Type is the type of a parameter.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 var calls = [][3]string{

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 func keyUse(t Type, readOnly bool) command.KeyUse {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"

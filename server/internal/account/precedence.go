@@ -24,7 +24,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // BasisRow has the basis, as a URL query. It is among the rows of parameters because a release that does not know it keeps it there,

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // Rows is the prefix of the rows that keep the users of ACL SETUSER over a restart: 'U' and the name,

@@ -4,7 +4,7 @@ package help
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 )
 
 // Spec declares a container's HELP subcommand, which replies the container's usage.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/evald/evald/internal/base/printable"
+	"github.com/evald/evald/internal/printable"
 )
 
 // Parts is a value of the form keys=5,expires=1. Its names and values alternate.

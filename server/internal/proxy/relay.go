@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/redial"
 )
 
 const (

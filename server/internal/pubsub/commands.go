@@ -1,11 +1,11 @@
 package pubsub
 
 import (
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/live"
 )
 
 const errLivePublish command.Error = "ERR only the server publishes to the channel of a live query"

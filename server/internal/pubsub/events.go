@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 )
 
 // Events turns keyspace events into messages.

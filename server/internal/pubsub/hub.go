@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/feature/live"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/server/internal/live"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/session"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // Greeting is the first word on a link. Item and ShardItem begin the items that the server gives to Broadcast.

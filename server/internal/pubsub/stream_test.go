@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/feature/output"
+	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/resp"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/files"
 )
 
 // Write replaces the file at path atomically. libraries is a FUNCTION DUMP payload, and keys writes the keys.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/testutil/enginetest"
-	"github.com/evald/evald/internal/testutil/testseed"
 	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/tests/testutil/enginetest"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 // contents returns a digest of each live key that does not depend on its encoding.

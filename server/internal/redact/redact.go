@@ -2,7 +2,7 @@
 package redact
 
 import (
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
 )
 

@@ -11,16 +11,16 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/internal/tcpconn"
+	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"
 	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // downstream feeds Redis replicas. Each unit is encoded into the backlog when it ends, and sent once it is durable.

@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // In a failover the primary pauses writes, waits for the replica, becomes a replica itself and sends PSYNC FAILOVER.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // A full sync replaces all data of a replica, and replicas reconnect by themselves. So a primary that comes back without its store

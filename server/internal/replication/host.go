@@ -7,20 +7,20 @@
 //	history.go     refusing a full sync from a primary that has lost its data
 //
 // Everything runs on the event loop, except the writing of a snapshot. The package reaches the server only through Host.
-// internal/feature/redisrepl has the wire protocol.
+// server/redisrepl has the wire protocol.
 package replication
 
 import (
 	"log/slog"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/feature/output"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/output"
 )
 
 // Host is what replication uses of the server.

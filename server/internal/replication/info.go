@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/info"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // On a single server, ROLE and Redis's fields of INFO replication describe replication from and to Redis. In a cluster they

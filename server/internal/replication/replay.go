@@ -6,9 +6,9 @@ import (
 	"math"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // replayer runs a primary's commands. The primary has accepted them, so this server's users, pauses, size limits and

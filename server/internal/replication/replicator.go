@@ -1,10 +1,10 @@
 package replication
 
 import (
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // A Replicator coordinates both directions of replication.

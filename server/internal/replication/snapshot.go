@@ -10,10 +10,10 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/rdbfile"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // A full sync sends an RDB file that has exactly the units up to the replica's offset. A goroutine writes it from a snapshot

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/redisrepl"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // upstream is the link to a primary. The keyspace stores what must survive a crash; step makes the connection follow that.

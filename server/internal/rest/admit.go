@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 // smallBuffer is how many bytes of a body or of replies do not count towards rest-max-memory. Small requests are served even while

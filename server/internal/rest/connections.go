@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 // ConnectionsPerRequest times MaxRequests is the limit of open connections.

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/evald/evald/internal/base/fair"
+	"github.com/evald/evald/internal/fair"
 )
 
 // Options say where a Gateway listens, and what it accepts.

@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/redial"
 )
 
 // The first bytes of the two frames. One line follows.

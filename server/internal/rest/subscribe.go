@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/redial"
 )
 
 // keepAlive is the time between two comments on a stream. Proxies close silent connections, and clients notice a dead one by it.

@@ -1,7 +1,7 @@
 // Package route has what the routing within a Raft group and the routing between shards have in common.
 package route
 
-import "github.com/evald/evald/command"
+import "github.com/evald/evald/engine/command"
 
 // In place of a slot number.
 const (

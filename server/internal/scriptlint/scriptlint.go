@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/check"
 )
 

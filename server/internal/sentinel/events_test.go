@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 )
 

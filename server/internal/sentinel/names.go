@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/base/printable"
+	"github.com/evald/evald/internal/printable"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"
 )

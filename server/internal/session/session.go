@@ -32,7 +32,7 @@ package session
 
 import (
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/acl"
 )
 

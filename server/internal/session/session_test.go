@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 )
 

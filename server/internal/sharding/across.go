@@ -6,10 +6,10 @@ import (
 	"context"
 	"net"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/feature/shard/backup"
-	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/cluster/shard/backup"
+	"github.com/evald/evald/cluster/shard/forward"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
 )
 
 // Serve does the work that other shards wait for. Step includes it. The server also calls it once after loading.

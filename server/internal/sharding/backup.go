@@ -1,6 +1,6 @@
 package sharding
 
-// A shard's part in a backup of all shards (internal/feature/shard/backup).
+// A shard's part in a backup of all shards (cluster/shard/backup).
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/cluster/shard/backup"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/engine/command"
 )
 
 // backupPause implements backup.Shard. It pauses writes as CLIENT PAUSE does, which stops expiry, eviction and jobs too.

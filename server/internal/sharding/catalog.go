@@ -1,6 +1,6 @@
 package sharding
 
-// The named rows as the catalog that all shards share (internal/feature/shard/catalog).
+// The named rows as the catalog that all shards share (cluster/shard/catalog).
 
 import (
 	"cmp"
@@ -10,8 +10,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/feature/shard/catalog"
+	"github.com/evald/evald/cluster/shard/catalog"
+	"github.com/evald/evald/engine/namedrow"
 )
 
 // The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.

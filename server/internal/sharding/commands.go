@@ -3,8 +3,8 @@ package sharding
 // The CLUSTER subcommands that move slots, and remove and recover shards.
 
 import (
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/shard/move"
+	"github.com/evald/evald/cluster/shard/move"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/route"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/cluster/shard/catalog"
+	"github.com/evald/evald/cluster/shard/forward"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/feature/shard/catalog"
-	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
 	"github.com/evald/evald/server/internal/route"
 )
 

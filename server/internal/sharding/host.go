@@ -1,5 +1,5 @@
 // Package sharding is a server's part in a sharded cluster: routing by slot, forwarding, slot moves, the catalog and backups. It
-// connects the protocols in internal/feature/shard to the event loop.
+// connects the protocols in cluster/shard to the event loop.
 //
 // It reaches the server only through the interfaces in this file. Everything runs on the loop's goroutine unless its comment
 // says otherwise.
@@ -10,11 +10,11 @@ import (
 	"net"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/cluster/shard/mesh"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 )
 

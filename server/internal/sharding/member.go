@@ -1,6 +1,6 @@
 package sharding
 
-// Where a server meets the other shards (internal/feature/shard/mesh).
+// Where a server meets the other shards (cluster/shard/mesh).
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/feature/shard"
-	"github.com/evald/evald/internal/feature/shard/forward"
-	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/cluster/shard/forward"
+	"github.com/evald/evald/cluster/shard/mesh"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/engine/slots"
 )
 
 // A Shard is a server's place among the shards. Every server has one, because any store may hold a shard's rows. Unless Enabled,

@@ -1,6 +1,6 @@
 package sharding
 
-// Where slot moves (internal/feature/shard/move) meet the loop, the store and the clients.
+// Where slot moves (cluster/shard/move) meet the loop, the store and the clients.
 
 import (
 	"bytes"
@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/cluster/shard/move"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/feature/shard"
-	"github.com/evald/evald/internal/feature/shard/move"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/server/internal/route"
 )
 

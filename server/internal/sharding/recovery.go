@@ -1,6 +1,6 @@
 package sharding
 
-// A running shard's part in `evald cluster recover` (internal/feature/shard/recovery).
+// A running shard's part in `evald cluster recover` (cluster/shard/recovery).
 
 import (
 	"bytes"
@@ -9,13 +9,13 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/feature/disclose"
-	"github.com/evald/evald/internal/feature/shard"
-	"github.com/evald/evald/internal/feature/shard/recovery"
-	"github.com/evald/evald/internal/feature/shard/topo"
+	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/cluster/shard/recovery"
+	"github.com/evald/evald/cluster/shard/topo"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/command/disclose"
+	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/engine/slots"
 )
 
 // requirePermissions keeps a user with +cluster from doing what the rules deny under another name.

@@ -7,9 +7,9 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/server/internal/route"
 )
 

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/datatype/search"
-	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/cluster/shard/forward"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/datatype/search"
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/route"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/cluster/shard/mesh"
+	"github.com/evald/evald/engine/command"
 )
 
 // SharesMachine reports whether this machine has other shards.

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/transport"
 	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 const (

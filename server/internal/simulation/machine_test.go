@@ -18,11 +18,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/cluster/replica"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/crashfs"
-	"github.com/evald/evald/replica"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/logs"
+	"github.com/evald/evald/tests/testutil/crashfs"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func sleep(d time.Duration) { time.Sleep(testwait.Virtual(d)) }

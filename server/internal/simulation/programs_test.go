@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 type program struct {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 func (w *world) info(node int) reply.Info {

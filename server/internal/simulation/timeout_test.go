@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/testutil/testwait"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // slowScenario is scenario with an election timeout. The last noVotes machines do not vote.

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/internal/help"
 )
 

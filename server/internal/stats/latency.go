@@ -7,8 +7,8 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
 )

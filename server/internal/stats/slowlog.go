@@ -3,8 +3,8 @@ package stats
 import (
 	"fmt"
 
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/internal/redact"

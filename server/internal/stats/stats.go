@@ -5,7 +5,7 @@ package stats
 import (
 	"strings"
 
-	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/acl"
 )
 

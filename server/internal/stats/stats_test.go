@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/testutil/testheap"
+	"github.com/evald/evald/tests/testutil/testheap"
 )
 
 // TestErrorCodesTakeLittleMemory: a script may reply errors of any length, and its client needs no rights for that.

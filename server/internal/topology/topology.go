@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/base/slots"
-	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/slots"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/sharding"
 )

@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/evald/evald/internal/testutil/testseed"
-	"github.com/evald/evald/internal/testutil/testwait"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/poll"
+	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // testLoop stands for the event loop. Unlike that it has no timers, so a lost wake-up stops it.

@@ -1,0 +1,71 @@
+package transfer
+
+// This file deals with what is not a key or a library, and so is not copied: search indexes, jobs and the effects of triggers.
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/respclient"
+)
+
+const indexesNotCopied = "warning: search indexes are not copied: create them again with FT.CREATE"
+
+// warnOfIndexes names a server's indexes. One without search refuses the command.
+func warnOfIndexes(w io.Writer, src *dataset) {
+	if list, err := src.shards[0].c.Do("FT._LIST"); err == nil && len(list.Array()) > 0 {
+		fmt.Fprintf(w, "%s: %q\n", indexesNotCopied, list.Array())
+	}
+}
+
+// hadIndexes reports whether a file that has been read to its end had indexes.
+func hadIndexes(r RDBReader) bool {
+	file, ok := r.(interface{ HadIndexes() bool })
+	return ok && file.HadIndexes()
+}
+
+// warnOfUnexportedJobs names what an RDB file cannot hold.
+func warnOfUnexportedJobs(w io.Writer, src *dataset) {
+	jobs, letters := map[string]int{}, map[string]int{}
+	for _, s := range src.shards {
+		for _, r := range remote.Registrations(s.c) {
+			name, n, dead := r["name"].String(), r["jobs"].Integer(), r["dead_letters"].Integer()
+			if dead > 0 || n > 0 && r["kind"].String() != "cron" {
+				jobs[name] += n
+				letters[name] += dead
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(jobs)) {
+		fmt.Fprintf(w, "warning: the file lacks %s and %s of %s; only a backup has them\n",
+			count(jobs[name], "waiting job"), count(letters[name], "dead letter"), name)
+	}
+}
+
+// muteTriggers keeps imported keys from firing triggers: the imported data has their effects already.
+func muteTriggers(c *respclient.Client) error {
+	_, err := c.Do("CLIENT", "TRIGGERS", "OFF")
+	var refusal respclient.Error
+	if !errors.As(err, &refusal) {
+		return nil // a lost connection fails the first write
+	}
+	if strings.HasPrefix(string(refusal), "NOPERM") && len(remote.Registrations(c)) > 0 {
+		return fmt.Errorf("the server has triggers, which an import must switch off: %w", err)
+	}
+	return nil
+}
+
+// warnOfIdleConsumers follows an import, whose streams have no jobs.
+func warnOfIdleConsumers(w io.Writer, c *respclient.Client) {
+	for _, r := range remote.Registrations(c) {
+		if r["kind"].String() == "consumer" {
+			fmt.Fprintf(w, "warning: imported stream entries wait for the next XADD, or for TRIGGER BACKFILL %s\n",
+				r["name"].String())
+		}
+	}
+}

@@ -1,0 +1,428 @@
+// Package verify sends the same calls to two servers, and compares the replies and the data: it is `evald verify`.
+//
+// A script that uses time, randomness or an unspecified order is not excused. It gets the same inputs on both sides (tape.lua), and its
+// results must then be equal. Each unit runs in a transaction between two probes of its keys, which ties a difference to its call.
+// A pass needs evidence, so MONITOR shows what each call has done (trace.go), and changed code reports that it runs (versions.go).
+// The caller's goroutine does the work.
+package verify
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/wire/reply"
+)
+
+const (
+	batchUnits  = 32      // the second server lags by a batch, and that lag is the tolerance for TTLs
+	batchMicros = 20_000  // of the log; a key whose TTL is set in a batch can expire only after it
+	maxDiverged = 100_000 // keys that are remembered as different
+	rounding    = 2       // ms that two readings of a real clock can lose
+)
+
+// Call is a request for both sides.
+type Call struct {
+	*monitorlog.Request
+	Sources [2]string // of a script, for each side
+
+	*script        // texts only for a script
+	now      int64 // what TIME returns, in Unix microseconds
+	repeated bool  // another attempt of a blocking pop
+}
+
+// unit is a single call or a transaction, with its results on each side.
+type unit struct {
+	calls         []Call
+	keys          []monitorlog.Key
+	before, after [2]snapshot // nil if the server refused the transaction
+	outcomes      [2][]outcome
+}
+
+// Options describe a comparison.
+type Options struct {
+	Servers  [2]*Server
+	Shared   [2]*Shared // nil for a server whose keys may all be deleted
+	Commands *command.Table
+	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
+	VirtualTime bool
+	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log
+	KeepData    bool  // the servers must not be flushed
+	Progress    func(step string, done, total int)
+	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
+	Waits       func()     // set with Sent; is called for each blocking pop, which Sent only gets when it is served
+}
+
+// Verifier is a comparison in progress.
+type Verifier struct {
+	Options
+	report Report
+	rows   map[string]*Row
+	taper  *taper
+	batch  []*unit
+	now    int64 // of the last call, in Unix microseconds
+	shift  int64 // from the log's times to what TIME returns on real clocks
+
+	waiting []*unit // blocking pops, the oldest first
+
+	token    string // begins the markers in MONITOR
+	scripts  map[any]*script
+	changes  map[Versions]*change
+	pieces   int          // of all changes
+	ran      map[int]bool // by the number of the piece
+	replaced [2][]string  // the sources of the libraries that are loaded with instrumentation
+
+	minLag, maxLag int64                    // of the second server's clock at the same call, in ms
+	diverged       map[monitorlog.Key]bool  // their difference has been reported
+	raced          map[monitorlog.Key]bool  // in this batch, used by a call that met an expiry on one side only
+	due            map[monitorlog.Key]int64 // on real clocks: when keys expire by the log's clock, in Unix microseconds
+}
+
+// New prepares the servers.
+func New(o Options) (*Verifier, error) {
+	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(), token: "evald:" + rand.Text()[:8] + ":",
+		scripts: map[any]*script{}, changes: map[Versions]*change{}, ran: map[int]bool{}, shift: math.MinInt64,
+		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, due: map[monitorlog.Key]int64{}}
+	for side, s := range o.Servers {
+		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
+		if err != nil {
+			return nil, err
+		}
+		s.probeSHA, s.rollback, v.report.Sides[side] = sha.Text, "no", s.Name
+		if setting, err := s.Do("CONFIG", "GET", "script-rollback"); err == nil && len(setting.Elems) == 2 {
+			s.rollback = setting.Elems[1].Text
+		}
+	}
+	s, err := v.snapshots([]monitorlog.Key{{}}, noValues)
+	if err != nil {
+		return nil, fmt.Errorf("%w (verify needs evald, Valkey, or Redis 7 or later)", err)
+	}
+	v.now = s[0].now() * 1000
+	return v, nil
+}
+
+// tolerance bounds, in ms, how far equal TTLs can be apart because the servers ran the same calls at different moments.
+func (v *Verifier) tolerance() int64 {
+	if v.VirtualTime {
+		return 0
+	}
+	return v.maxLag - v.minLag + rounding
+}
+
+// add appends a unit to the batch.
+func (v *Verifier) add(calls []Call) (_ *unit, err error) {
+	later := v.VirtualTime && calls[0].Micros/1000 > v.now/1000
+	if later || len(v.batch) == batchUnits || len(v.batch) > 0 && calls[0].Micros-v.batch[0].calls[0].Micros > batchMicros {
+		if err := v.flush(); err != nil {
+			return nil, err
+		}
+	}
+	if later {
+		v.now = calls[0].Micros
+		if err := v.OnBoth("DEBUG", "CLOCK", strconv.FormatInt(v.now, 10)); err != nil {
+			return nil, err
+		}
+	}
+	u := &unit{calls: calls}
+	for i, c := range calls {
+		if c.now = max(v.now, c.Micros); !v.VirtualTime { // time passes as it did in the log, but is never behind the servers' clocks
+			v.shift = max(v.shift, time.Now().UnixMicro()-c.Micros)
+			v.now = max(v.now+1, c.Micros+v.shift)
+			c.now = v.now
+		}
+		if c.script = (&script{taped: v.taper.needs(c), recorded: true}); c.IsScript() {
+			if c.script, err = v.prepare(c); err != nil {
+				return nil, err
+			}
+		}
+		calls[i], u.keys = c, append(append(u.keys, c.Keys(v.Commands)...), c.Touched...)
+	}
+	slices.SortFunc(u.keys, func(a, b monitorlog.Key) int { return cmp.Or(a.DB-b.DB, strings.Compare(a.Name, b.Name)) })
+	u.keys = slices.Compact(u.keys)
+	if err := v.expireDue(u); err != nil {
+		return nil, err
+	}
+	v.batch = append(v.batch, u)
+	return u, nil
+}
+
+// OnBoth runs a command that must succeed on both servers, after the calls so far.
+func (v *Verifier) OnBoth(args ...string) error {
+	err := v.flush()
+	for _, s := range v.Servers {
+		if err == nil {
+			_, err = s.Do(args...)
+		}
+	}
+	return err
+}
+
+func (v *Verifier) flush() error {
+	if len(v.batch) == 0 {
+		return nil
+	}
+	for side := range v.Servers {
+		if err := v.run(side); err != nil {
+			return err
+		}
+	}
+	if err := v.compareUndeclared(); err != nil {
+		return err
+	}
+	for _, u := range v.batch {
+		v.judge(u)
+	}
+	v.batch = nil
+	return v.repairRaced()
+}
+
+// run runs the batch on one side.
+func (v *Verifier) run(side int) error {
+	s, ends, calls := v.Servers[side], []int{-1}, 0
+	for _, u := range v.batch {
+		s.send("MULTI")
+		s.send(s.probe(u.keys, noValues)...)
+		for i, c := range u.calls {
+			tape := ""
+			if side == 1 {
+				tape = u.outcomes[0][i].tape
+			}
+			v.mark(s, strconv.Itoa(calls))
+			calls++
+			s.send("SELECT", strconv.Itoa(c.DB))
+			if v.Shared[side] != nil && c.isFlush() {
+				s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
+			} else {
+				s.send(v.taper.request(c, side, tape)...)
+			}
+		}
+		v.mark(s, endOfCalls)
+		s.send(s.probe(u.keys, smallValues)...)
+		ends = append(ends, s.send("EXEC"))
+	}
+	replies, err := s.exchange()
+	if err != nil {
+		return err
+	}
+	shown, err := v.readEffects(s)
+	if err != nil {
+		return err
+	}
+	for n, u := range v.batch {
+		if err := u.receive(side, replies[ends[n]+1:ends[n+1]+1]); err != nil {
+			return fmt.Errorf("line %d on %s: %w", u.calls[0].Line, s.Name, err)
+		}
+		for i := 0; i < len(u.calls) && shown != nil; i++ {
+			u.outcomes[side][i].effects, shown = &shown[0], shown[1:]
+		}
+	}
+	return nil
+}
+
+// receive takes the replies from MULTI to EXEC.
+func (u *unit) receive(side int, replies []reply.Value) error {
+	if i := slices.IndexFunc(replies, func(v reply.Value) bool { return v.Kind == '-' }); i >= 0 {
+		u.outcomes[side] = slices.Repeat([]outcome{{reply: replies[i]}}, len(u.calls))
+		return nil
+	}
+	results := replies[len(replies)-1].Elems
+	if want := 3 + 3*len(u.calls); len(results) != want { // two probes, and a marker and SELECT before each call
+		return fmt.Errorf("EXEC has %d replies, want %d", len(results), want)
+	}
+	for i, result := range results {
+		if i > 0 && i%3 == 0 {
+			u.outcomes[side] = append(u.outcomes[side], outcomeOf(u.calls[i/3-1], result))
+		} else if result.Kind == '-' {
+			return fmt.Errorf("read the call's keys: %s", result.Text)
+		}
+	}
+	u.before[side], u.after[side] = results[0].Elems, results[len(results)-1].Elems
+	return nil
+}
+
+// judge counts the results of a unit.
+func (v *Verifier) judge(u *unit) {
+	ran := u.after[0] != nil && u.after[1] != nil
+	inherited := slices.ContainsFunc(u.keys, func(key monitorlog.Key) bool { return v.diverged[key] })
+	var raced bool
+	var ofKeys map[int]*Difference
+	if ran {
+		v.minLag = min(v.minLag, u.before[1].now()-u.after[0].now())
+		v.maxLag = max(v.maxLag, u.after[1].now()-u.before[0].now())
+		v.noteExpiries(u)
+		if raced = v.metRace(u); !raced {
+			ofKeys = v.compareKeys(u)
+		}
+	}
+	for i, c := range u.calls {
+		a, b := u.outcomes[0][i], u.outcomes[1][i]
+		first, second, d := v.render(a.reply), v.render(b.reply), ofKeys[i]
+		if c.repeated && (raced || first == second && d == nil) { // the first attempt was counted
+			continue
+		}
+		row := v.row(c)
+		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}), b.undeclared)
+		if first != second {
+			d = differ("reply", first, second)
+		} else if d != nil && a.reply.Kind == '-' && (c.IsScript() || c.IsFunction()) && strings.Contains(a.reply.Text, " script: ") {
+			d.Rollback = v.rollbackSide()
+		} else if d == nil && b.gap > v.tolerance() {
+			d = differ("TTL that the call read", "its own", fmt.Sprintf("at least %d ms more or less", b.gap))
+		}
+		switch {
+		case raced:
+			row.Raced++
+		case d != nil:
+			d.Line, d.Call, d.Inherited = c.Line, callText(c), inherited
+			row.add(d)
+		case !ran || a.reply.Kind == '-' && didNotRun.MatchString(a.reply.Text):
+			row.skip(c, "both sides reply "+shorten(first, 200))
+		case b.cause != "":
+			row.Depends[b.cause]++
+			row.Passed++
+		default:
+			row.Equal++
+			row.Passed++
+		}
+		if a.reply.Kind == '-' && d == nil {
+			row.Errors++
+		}
+	}
+}
+
+// rollbackSide returns the name of the server that rolls back more failed scripts than the other, or "".
+func (v *Verifier) rollbackSide() string {
+	order := []string{"no", "accidents", "yes"}
+	switch a, b := v.Servers[0], v.Servers[1]; {
+	case a.rollback == b.rollback:
+		return ""
+	case slices.Index(order, a.rollback) > slices.Index(order, b.rollback):
+		return a.Name
+	default:
+		return b.Name
+	}
+}
+
+// compareKeys returns the differences that a unit has caused, by the index of the last call that used the key.
+func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
+	found := map[int]*Difference{}
+	elapsed := u.after[0].now() - u.before[0].now() + u.after[1].now() - u.before[1].now()
+	old := map[int64]bool{} // RENAME and COPY pass an expiry time on
+	for i := range u.keys {
+		old[u.before[0].expiry(i)], old[u.before[1].expiry(i)] = true, true
+	}
+	for i, key := range u.keys {
+		tolerance := v.tolerance()
+		if !old[u.after[0].expiry(i)] && !old[u.after[1].expiry(i)] { // just set, so the lag has no part in it
+			tolerance = min(tolerance, elapsed+rounding)
+		}
+		if elapsed > 0 && v.expiring(u.after, i) { // the clock has moved within the transaction
+			continue
+		}
+		d := v.compareKey(key, u.after, i, tolerance)
+		if d == nil {
+			delete(v.diverged, key)
+		}
+		if d == nil || v.diverged[key] {
+			continue
+		}
+		if len(v.diverged) < maxDiverged {
+			v.diverged[key] = true
+		}
+		for n, c := range slices.Backward(u.calls) {
+			if slices.Contains(c.Touched, key) || slices.Contains(c.Keys(v.Commands), key) {
+				found[n] = cmp.Or(found[n], d)
+				break
+			}
+		}
+	}
+	return found
+}
+
+func (v *Verifier) snapshots(keys []monitorlog.Key, values string) (s [2]snapshot, _ error) {
+	for side, server := range v.Servers {
+		result, err := server.Do(server.probe(keys, values)...)
+		if err != nil {
+			return s, err
+		}
+		s[side] = result.Elems
+	}
+	lag := s[1].now() - s[0].now()
+	v.minLag, v.maxLag = min(v.minLag, lag), max(v.maxLag, lag)
+	return s, nil
+}
+
+// Finish compares all keys of all databases, and returns the report.
+func (v *Verifier) Finish() (*Report, error) {
+	if err := v.flush(); err != nil {
+		return nil, err
+	}
+	for _, s := range v.Servers {
+		if s.monitor == nil {
+			v.report.Unmonitored = append(v.report.Unmonitored, s.Name)
+		} else {
+			s.monitor.conn.Close()
+		}
+		_, _ = s.Do("CLIENT", "NO-TOUCH", "ON") // the server may have others' keys. Redis 7.0 refuses it
+	}
+	for side, s := range v.Servers {
+		info, err := s.Info()
+		if err != nil {
+			return nil, err
+		}
+		done := 0
+		for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
+			inDB := func(args ...string) (reply.Value, error) {
+				s.send("SELECT", strconv.Itoa(db)) // comparePage may have selected another
+				return s.Do(args...)
+			}
+			for page, err := range remote.Scan(inDB, remote.ScanStart, "COUNT", "64") {
+				if err == nil {
+					err = v.comparePage(side, db, page.Keys)
+				}
+				if err != nil {
+					return nil, err
+				}
+				done += len(page.Keys)
+				v.Progress("keys of "+s.Name, done, int(info.Keys()))
+			}
+		}
+	}
+	v.report.Tolerance, v.report.Untested = v.tolerance(), v.untested()
+	v.report.findEvidence()
+	slices.SortStableFunc(v.report.Rows, func(a, b *Row) int { return b.Calls - a.Calls })
+	return &v.report, nil
+}
+
+func (v *Verifier) comparePage(side, db int, names []string) error {
+	keys := make([]monitorlog.Key, len(names))
+	for i, name := range names {
+		keys[i] = monitorlog.Key{DB: db, Name: name}
+	}
+	s, err := v.snapshots(keys, allValues)
+	if err != nil {
+		return err
+	}
+	for i, key := range keys {
+		if side == 1 && s[0].expiry(i) != absent || v.expiring(s, i) { // the first side's keys are done
+			continue
+		}
+		v.report.Keys++
+		if d := v.compareKey(key, s, i, v.tolerance()); d != nil && !v.fieldExpiring(s, i) {
+			v.report.DifferentKeys++
+			if !v.diverged[key] && len(v.report.KeyExamples) < maxKeyExamples {
+				v.report.KeyExamples = append(v.report.KeyExamples, d)
+			}
+		}
+	}
+	return nil
+}

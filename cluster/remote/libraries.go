@@ -1,0 +1,56 @@
+package remote
+
+// What evald knows about its libraries beyond their code. Deploy, import and export ask for it.
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/tidwall/resp"
+
+	"github.com/evald/evald/internal/wire/respclient"
+)
+
+// Registrations returns the rows of TRIGGER LIST; none if the server lacks or refuses the command.
+func Registrations(c *respclient.Client) (list []map[string]resp.Value) {
+	v, _ := c.Do("TRIGGER", "LIST")
+	for _, row := range v.Array() {
+		list = append(list, respclient.Fields(row))
+	}
+	return list
+}
+
+// An Ownership says which functions and commands of a library run as its owner.
+type Ownership struct {
+	Functions []string
+	Owner     string // "": none yet
+}
+
+// Ownerships returns those of a server by library; none if the server lacks or refuses the command.
+func Ownerships(c *respclient.Client) map[string]Ownership {
+	all := map[string]Ownership{}
+	v, _ := c.Do("FUNCTION", "LIST", "ALL")
+	for _, e := range v.Array() {
+		lib := respclient.Fields(e)
+		o := Ownership{Owner: lib["owner"].String()}
+		for _, name := range lib["run_as_owner"].Array() {
+			o.Functions = append(o.Functions, name.String())
+		}
+		if o.Functions != nil {
+			all[lib["library_name"].String()] = o
+		}
+	}
+	return all
+}
+
+// WarnOfUnowned names the libraries whose flagged functions refuse to run.
+func WarnOfUnowned(w io.Writer, c *respclient.Client) {
+	all := Ownerships(c)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if all[name].Owner == "" {
+			fmt.Fprintf(w, "warning: %s has no owner, so its functions with the flag run-as-owner fail until TRIGGER OWNER %[1]s <user>\n", name)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package trigger
+
+// The owner of a library: who may change its code, and whose permissions its functions with the flag run-as-owner have.
+//
+// Such functions get these permissions only from a user who names the code: by FUNCTION LOAD of that library, or by TRIGGER OWNER.
+// A restore, an import and a rollback may bring code that another user wrote or owned, so they keep a grant but never make one.
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/evald/evald/engine/command"
+)
+
+// A Deployer is the user of the running command.
+type Deployer struct {
+	User      string
+	Permitted bool // it may run TRIGGER OWNER
+	Admin     bool // it may run ACL SETUSER, so it can get any user's permissions anyway
+}
+
+// FunctionOwner returns the user as whom the flagged functions of a library run. The error is a reply.
+func (d *Dispatcher) FunctionOwner(library string) (string, error) {
+	switch row := d.catalog.rows[library]; {
+	case row == nil || !row.Granted:
+		return "", command.Error("ERR library '" + library + "' has no owner yet, because it was restored, imported, replicated or " +
+			"rolled back: review its code, and run TRIGGER OWNER " + library + " <user>")
+	case !d.host.HasUser(row.owner):
+		return "", command.Error("ERR the owner of library '" + library + "' no longer exists: see TRIGGER OWNER")
+	default:
+		return row.owner, nil
+	}
+}
+
+// mayChange returns an error unless the deployer may change the code that a library runs. The library has a row, or gets one.
+func (d *Dispatcher) mayChange(by Deployer, library string) error {
+	row := d.catalog.rows[library]
+	functions := row != nil && row.Functions || d.code.RunsAsOwner(library)
+	switch {
+	case !by.Permitted:
+		has := "triggers or jobs"
+		if functions {
+			has = "functions that run as its owner"
+		}
+		return command.Error("NOPERM library '" + library + "' has " + has + ": changing it, or a library " +
+			"that it requires, needs the permission to run TRIGGER OWNER")
+	case functions && row != nil && row.owner != by.User && !by.Admin:
+		return command.Error("NOPERM library '" + library + "' has functions that run as another user: changing it, or a library " +
+			"that it requires, needs the permission to run ACL SETUSER")
+	}
+	return nil
+}
+
+// setOwner is TRIGGER OWNER library user.
+func (d *Dispatcher) setOwner(c *command.Ctx) error {
+	library, user := string(c.Args[2]), string(c.Args[3])
+	old := d.catalog.rows[library]
+	switch {
+	case old == nil:
+		return command.Error("ERR no library of that name has triggers or jobs")
+	case !d.host.HasUser(user):
+		return command.Error("ERR no such user")
+	}
+	if by := d.host.Deployer(); old.Functions && !by.Admin && (user != by.User || old.Granted && old.owner != by.User) {
+		return command.Error("NOPERM library '" + library + "' has functions that run as its owner: giving it to another user, " +
+			"or taking it from one, needs the permission to run ACL SETUSER")
+	}
+	row := *old
+	row.Owner, row.Granted = bytes.Clone(c.Args[3]), row.Functions
+	return d.amend(c, library, row)
+}
+
+// OwnedBy returns a library that the user owns, or "".
+func (d *Dispatcher) OwnedBy(user string) string {
+	for _, library := range slices.Sorted(maps.Keys(d.catalog.rows)) {
+		if row := d.catalog.rows[library]; row.owner == user && (row.Granted || len(row.Entries) > 0) {
+			return library
+		}
+	}
+	return ""
+}
