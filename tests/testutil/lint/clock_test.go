@@ -30,7 +30,7 @@ func clockRulesApply(f file) bool {
 	within := func(dirs ...string) bool {
 		return slices.ContainsFunc(dirs, func(dir string) bool { return in(path.Dir(f.path), dir) })
 	}
-	return (f.test || within("tests", "tests/testutil")) &&
+	return (f.test || within("tests")) &&
 		!within("tests/testutil/testwait", "tests/testutil/netlab", "tests/chaos", "tests/monkey")
 }
 

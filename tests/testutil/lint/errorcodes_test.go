@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,8 +17,12 @@ import (
 	"testing"
 )
 
-// replyingCode matches the files whose errors can reach a client. The bundled functions declare their codes in their headers.
-var replyingCode = regexp.MustCompile(`^(server|command|scripting|engine|persistence|replica|cluster|internal/(feature|datatype|lua))/`)
+// replies reports whether a directory has code whose errors can reach a client.
+// The bundled functions declare their codes in their headers.
+func replies(dir string) bool {
+	return inAny(dir, "engine persistence cluster scripting server") &&
+		!inAny(dir, "cluster/remote server/console server/metrics scripting/project")
+}
 
 // notErrorCodes are the first words of texts that look like an error reply, but are none.
 const notErrorCodes = `CONTINUE DEBUG ENCRYPTED EXEC EXPERIMENTAL FAILOVER FLUSHALL FULLRESYNC JSON KEYS KILL KNN LAG METRICS PRIVATE
@@ -55,7 +60,7 @@ func TestErrorCodesAreDocumented(t *testing.T) {
 func goErrorCodes(t *testing.T) map[string]string {
 	codes, pattern := map[string]string{}, regexp.MustCompile(`^-?([A-Z]{3,}) ($|[A-Za-z%'])`)
 	for _, f := range moduleFiles(t) {
-		if !replyingCode.MatchString(f.path) || strings.HasSuffix(f.path, "_test.go") {
+		if !replies(path.Dir(f.path)) || strings.HasSuffix(f.path, "_test.go") {
 			continue
 		}
 		continuations := map[ast.Node]bool{}

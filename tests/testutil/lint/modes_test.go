@@ -43,7 +43,7 @@ func TestFileModes(t *testing.T) {
 	unused := otherModes()
 	for _, f := range moduleFiles(t) {
 		dir := path.Dir(f.path)
-		if f.test || in(dir, "tests") || in(dir, "examples") || in(dir, "tests/testutil") {
+		if f.test || in(dir, "tests") || in(dir, "examples") {
 			continue
 		}
 		for _, d := range f.tree.Decls {

@@ -22,7 +22,7 @@ func TestRaceCoversGoroutines(t *testing.T) {
 		dir := path.Dir(f.path)
 		if f.test {
 			tested[dir] = true
-		} else if n := firstGoroutine(f); n != nil && !in(dir, "tests") && !in(dir, "examples") && !in(dir, "tests/testutil") {
+		} else if n := firstGoroutine(f); n != nil && !in(dir, "tests") && !in(dir, "examples") {
 			concurrent[dir] = f.at(n)
 		}
 	}

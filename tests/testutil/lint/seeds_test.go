@@ -35,7 +35,7 @@ func seedFlags(tree *ast.File) (names []ast.Expr) {
 func TestNoOtherSeedFlag(t *testing.T) {
 	for _, f := range moduleFiles(t) {
 		dir := path.Dir(f.path)
-		if dir == "tests/testutil/testseed" || !f.test && !in(dir, "tests") && !in(dir, "tests/testutil") {
+		if dir == "tests/testutil/testseed" || !f.test && !in(dir, "tests") {
 			continue
 		}
 		for _, name := range seedFlags(f.tree) {
