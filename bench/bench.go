@@ -1,7 +1,5 @@
 // Package bench is a load generator for servers that speak the Redis protocol, and the report of what it
 // measured. It uses nothing but the protocol. One server is measured, or several in turn.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package bench
 
 import (

@@ -1,7 +1,5 @@
 // Package cli is the command line: it turns flags into options, runs the commands and prints their results.
 // Every failure is one line on standard error and exit code 1.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package cli
 
 import (

@@ -1,6 +1,4 @@
 // Package cluster says what a node knows of its cluster. The server shows it to clients, and package replica finds it out.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package cluster
 
 import (

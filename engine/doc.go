@@ -49,6 +49,4 @@
 //
 // If a bulk change touches at least as many elements as a collection has afterwards, the collection can get a new object ID and be
 // rewritten, which takes fewer rows (prepare.go).
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package engine

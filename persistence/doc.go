@@ -55,6 +55,4 @@
 //   - Ingest ignores L0StopWritesThreshold, so the compactor bounds level 0.
 //   - Metrics waits for a sync of the manifest. The event loop reads a copy.
 //   - A file-only snapshot holds on to tables, and does not change what compactions keep.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package persistence

@@ -10,6 +10,4 @@
 // goroutine (extension_rdb.go). They read and write the payload field by field, and reach the execution unit's yield points through a
 // callback. A panic of that callback may be an error of the calling script's state. So it is recovered before the separate state sees it,
 // and raised again when that state's run has ended.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package scripting

@@ -1,7 +1,5 @@
 // Package generate writes typed clients from the headers of functions: every key, argument and value of a reply gets its
 // name and type.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package generate
 
 import (

@@ -1,7 +1,5 @@
 // Package line reads lines from a terminal, with the keys of readline, a history, completion and hints.
 // github.com/reeflective/readline does not fit: its Ctrl-R takes a regular expression, so a search for a[1] runs the line with a1.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package line
 
 import (

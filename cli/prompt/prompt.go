@@ -1,7 +1,5 @@
 // Package prompt is `evald cli`: a client for people at a terminal and for scripts, with the options and outputs of
 // redis-cli.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package prompt
 
 import (

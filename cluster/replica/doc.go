@@ -19,6 +19,4 @@
 //
 // Followers report their priority and readiness in heartbeat responses, so neither is stored. A non-voting replica is a learner that is not
 // promoted (placement.go).
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package replica

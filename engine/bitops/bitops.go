@@ -1,7 +1,5 @@
 // Package bitops counts, finds and combines bits of strings, and reads and writes integers of any width in them.
 // Bit 0 is the most significant bit of byte 0, as in Redis. Functions here are pure: the caller owns all slices.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package bitops
 
 import (

@@ -1,7 +1,5 @@
 // Package chunked has a list that grows without moving what it holds. Appending to a slice of a million elements would stop the
 // server for tens of milliseconds now and then.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package chunked
 
 const (

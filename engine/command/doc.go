@@ -6,6 +6,4 @@
 //
 // Commands that collect or sort elements share a reusable list (items.go) and a radix sort (engine/order). Loops over long byte strings run
 // in steps of 64 KB, with AVX2 where the CPU has it (internal/kernel).
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package command

@@ -18,8 +18,6 @@
 // that change the sequence return it, as append does. The bytes that they store must not be a view into the
 // sequence. A change invalidates older offsets and views, except that the changed element itself stays
 // where it was. Functions trust their input: bytes from elsewhere go through Valid first.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package compact
 
 import (

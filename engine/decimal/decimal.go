@@ -1,6 +1,4 @@
 // Package decimal reads integers where Redis is strict about their text.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package decimal
 
 // MaxLen is the length of the longest text of an int64.

@@ -14,8 +14,6 @@
 //
 // An entry is one block of bytes without pointers, made by make([]byte); the key's length is a little-endian
 // uint32 at keyOff-4 and the key follows at keyOff. What else the block holds is the caller's business.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package dict
 
 import (

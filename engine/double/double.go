@@ -1,6 +1,4 @@
 // Package double prints floating-point numbers as Redis replies them.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package double
 
 import (

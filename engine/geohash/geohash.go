@@ -4,8 +4,6 @@
 // Longitude and latitude are in degrees, lengths in metres unless a unit is named. Latitudes end at about
 // 85 degrees, the edge of the Mercator map. Products are rounded before they are added, because some
 // machines fuse the two operations and would give other results.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package geohash
 
 import (

@@ -6,8 +6,6 @@
 // The answers are those of Redis's stringmatchlen, quirks included; testdata has them recorded from a real
 // server. Every part of a pattern except * takes exactly one byte. So after a mismatch only the last * has
 // to be tried again: the work is at most len(pattern) * len(s), and nothing recurses.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package glob
 
 // Match reports whether the whole of s matches the pattern.

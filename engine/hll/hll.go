@@ -6,8 +6,6 @@
 //
 // Functions that change a string return it, as append does. They change it in place where its capacity
 // allows. The caller owns it.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package hll
 
 import (

@@ -4,8 +4,6 @@
 // that width. The width grows with the values and never shrinks, as in Redis. A nil slice is the empty set.
 // Functions that change the set return it, as append does. They trust their input: bytes from elsewhere go
 // through Valid first.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package intset
 
 import (

@@ -1,6 +1,4 @@
 // Package lcs finds the longest common subsequence of two strings, and where its parts lie.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package lcs
 
 import (

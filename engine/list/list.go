@@ -11,8 +11,6 @@
 // place rewrites about nine rows each time. Most chunks store a base and a step instead of positions.
 //
 // An element handed out is a view. It is valid until the next call on the list, and must not be written to.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package list
 
 import (

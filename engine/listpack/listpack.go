@@ -6,8 +6,6 @@
 //
 // Offsets are positions in the slice; End (-1) stands for "no element". All functions but Validate trust
 // their input: foreign bytes go through Validate first.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package listpack
 
 import (

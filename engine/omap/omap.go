@@ -1,7 +1,5 @@
 // Package omap is an ordered map of byte strings with ranks: a counted B+tree whose nodes pack their entries into one
 // allocation each. Slices that it returns are valid until its next change. Lookups update a hint, so readers must not run concurrently.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package omap
 
 import (

@@ -1,6 +1,4 @@
 // Package order sorts the items of a command by radix. An item is known by its index, and by an integer that orders as it does.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package order
 
 import (

@@ -9,8 +9,6 @@
 // layout a new type number. It takes untrusted bytes, and checks all that it returns. It
 // allocates in proportion to the bytes at hand, never to a length that they announce. FileReader and
 // FileWriter pass payloads on without decoding them.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package rdb
 
 import (

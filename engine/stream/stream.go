@@ -10,8 +10,6 @@
 //
 // Times are unix milliseconds and come from the caller. Byte slices passed in are copied. Those returned
 // are views into the stream, which its next change makes invalid.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package stream
 
 import (

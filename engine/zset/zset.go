@@ -8,8 +8,6 @@
 //
 // Scores order as numbers (-0 equals 0), equal scores by bytes.Compare of the members. A NaN score panics:
 // the caller must refuse it with an error.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package zset
 
 import (

@@ -5,8 +5,6 @@
 //
 // The log has no goroutine and no clock. Any goroutine may call its methods. Errors of the disk are returned, and after one
 // the log takes nothing more.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package raftlog
 
 import (

@@ -9,8 +9,6 @@
 //
 // The log has no goroutine and no clock of its own. It does nothing but what it is called for. One goroutine at a time
 // appends; others may sync, read and release meanwhile.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package wal
 
 import (

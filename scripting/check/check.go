@@ -11,8 +11,6 @@
 //	redis.call('GET', 'config') -- check: ignore keys
 //
 // With "ignore-file" in place of "ignore" it is the whole file.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package check
 
 import (

@@ -43,6 +43,4 @@
 // raises errors with Errorf, ArgError or Throw, which takes any value, such as the error table of redis.call.
 // Its loops call Steps. SiteCache is a cache of the calling instruction: redis.call keeps there which command
 // a constant name is.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package lua

@@ -8,8 +8,6 @@
 //	coupons_test.lua    tests, which evald test runs; no server gets them
 //	includes/keys.lua   a file that others include; it is no script itself
 //	evald-project.json  settings
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package project
 
 import (

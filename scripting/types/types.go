@@ -1,8 +1,6 @@
 // Package types describes what scripts and functions can call, in the words of the Lua language server: with its files an
 // editor completes and explains redis.call and the rest. The files in the folder meta are the one description; the checks
 // of calls use it, too.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package types
 
 import (

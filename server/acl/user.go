@@ -1,7 +1,5 @@
 // Package acl decides what each user may do: which commands, with which keys and channels. It also reads
 // and prints the rules that say so, as ACL SETUSER and an aclfile have them.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package acl
 
 import (

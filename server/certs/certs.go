@@ -1,6 +1,4 @@
 // Package certs makes TLS configurations of a server's parameters and certificate files. It knows no sockets.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package certs
 
 import (

@@ -1,8 +1,6 @@
 // Package config holds the parameters of redis.conf: what each one takes, its present value, and the file
 // that they come from and are written to. The package changes values and nothing else. The server puts a
 // change into effect.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package config
 
 import (

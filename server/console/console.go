@@ -1,7 +1,5 @@
 // Package console shows a server in a browser: what it does now, what its functions cost, its keys. People log in as ACL
 // users. Whatever a page does it does by commands of that user, over a connection like any client's.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package console
 
 import (

@@ -1,7 +1,5 @@
 // Package logs writes a server's log with log/slog: as lines of text, as logfmt or as JSON, to standard error, to a file
 // or to syslog.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package logs
 
 import (

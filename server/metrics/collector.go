@@ -1,7 +1,5 @@
 // Package metrics shows a server to a monitoring system: its figures for Prometheus, whether it is alive, and whether it is
 // ready for clients.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package metrics
 
 import (

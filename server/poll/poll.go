@@ -1,7 +1,5 @@
 // Package poll waits for many non-blocking sockets at once: with epoll on Linux, with kqueue on the BSDs
 // and macOS.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package poll
 
 // Event is one descriptor that is ready.

@@ -1,8 +1,6 @@
 // Package resp is the server's side of the Redis serialization protocol, versions 2 and 3. A Reader cuts
 // commands out of received bytes without copying them. A Writer writes replies and implements
 // command.Reply. The package does not know sockets.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package resp
 
 import (

@@ -1,7 +1,5 @@
 // Package quote splits lines into words by redis-cli's quoting rules, and writes text as redis-cli shows it: in double quotes, with
 // escapes for all but printable ASCII.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package quote
 
 import "strings"

@@ -1,7 +1,5 @@
 // Package respclient is a small blocking RESP2 client: one connection, one caller at a time. The command-line
 // client, the benchmark's set-up and tests use it; applications are better served by a full client library.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package respclient
 
 import (

@@ -1,7 +1,5 @@
 // Package syntax reads Lua source into a tree, for tools that judge code without running it. It resolves names: every
 // use of a local variable leads to its declaration.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package syntax
 
 // Node is an expression or a statement. Pos is its offset in the source.

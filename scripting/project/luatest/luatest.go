@@ -8,8 +8,6 @@
 //
 // The tests themselves run here, in the Lua machine of the server. What they call goes over a connection, as from any client.
 // So the same tests run against any server. docs/build/functions.md describes what a test can use.
-//
-// This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package luatest
 
 import (
