@@ -25,8 +25,10 @@ type Record struct {
 	Seq        uint64 // orders the records of one term
 }
 
+// newer also prefers a record to its copy without Format, which an older release may have stored.
 func (r *Record) newer(old *Record) bool {
-	return old == nil || cmp.Or(cmp.Compare(r.Generation, old.Generation), cmp.Compare(r.Term, old.Term), cmp.Compare(r.Seq, old.Seq)) > 0
+	return old == nil || cmp.Or(cmp.Compare(r.Generation, old.Generation), cmp.Compare(r.Term, old.Term), cmp.Compare(r.Seq, old.Seq),
+		cmp.Compare(r.Format, old.Format)) > 0
 }
 
 // An Update is the message between processes, and the stored form of a Table.
