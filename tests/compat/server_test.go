@@ -56,9 +56,6 @@ var (
 )
 
 func routesAndMetrics(t *testing.T, b build, _ facts) facts {
-	if !exists(b.dir + "/metrics") {
-		return nil
-	}
 	f, port := facts{}, proctest.FreePort(t)
 	single := start(t, b.bin, "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "http-pprof=yes")
 	addMetrics(t, f, single.Addr, port)
