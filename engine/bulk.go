@@ -107,7 +107,7 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 			ks.YieldPoint(len(v.Members[i].Name))
 			b.Add(v.Members[i].Name, v.Members[i].Score)
 		}
-		return KindZSetBig, &bigZSet{z: *b.Finish().Sorted}
+		return KindZSetBig, &bigZSet{z: *b.Finish()}
 	}
 	return 0, nil
 }

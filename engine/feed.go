@@ -37,7 +37,7 @@ type Change struct {
 	Quiet    bool      // WATCH does not see it: only consumer groups or a cached cardinality changed
 	Elements []Element // sorted by name; an element may have its old value again
 	Ranges   [][2]int  // of a long string: sorted, disjoint, from <= i < to; they include the last byte if it grew
-	// Commands, unless empty, turn the old value of a module into the new one. See NoteCommand.
+	// Commands, unless empty, turn the old value of a module into the new one. See NoteCommands.
 	Commands [][][]byte
 
 	// Covered is set if the Commands of one key account for several keys, including this one. See NoteEffects.
@@ -135,11 +135,8 @@ type notedCommand struct {
 	touched  [][]byte // instead of key, if there are several: the key of each touch
 }
 
-// NoteCommand tells feeds that a deterministic command, whose only key is args[1], has made the unit's touches from
-// first on. It keeps args.
-func (db *DB) NoteCommand(args [][]byte, first int) { db.NoteCommands([][][]byte{args}, first) }
-
-// NoteCommands is NoteCommand for one or more commands on the same key.
+// NoteCommands tells feeds that deterministic commands, whose only key is their first argument, have made the unit's touches from first
+// on. It keeps commands.
 func (db *DB) NoteCommands(commands [][][]byte, first int) {
 	ks, n := db.ks, &notedCommand{commands: commands, key: commands[0][1]}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {

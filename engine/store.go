@@ -87,7 +87,7 @@ func (db *DB) StoreZSet(key []byte, n int, member func(i int) ([]byte, float64))
 		bytes += len(m) + 8
 		b.Add(m, score)
 	}
-	z.setObject(KindZSetBig, &bigZSet{z: *b.Finish().Sorted}, bytes)
+	z.setObject(KindZSetBig, &bigZSet{z: *b.Finish()}, bytes)
 	return z
 }
 

@@ -1,7 +1,6 @@
 package scripting
 
 // Functions with the flag check-keys or run-as-owner, whose keys must be those that their headers declare. Options.KeyChecks reads these.
-// A release before 0.6.0 does not know check-keys, so it quarantines the library and never runs such a function unchecked.
 
 import "github.com/evald/evald/engine/command"
 

@@ -90,9 +90,6 @@ func (c *conn) beginWait(x *command.Ctx, b command.Block) {
 	s, t := c.s, &c.s.waits
 	w := &wait{c: c, spec: x.Spec, args: cloneArgs(x.Args), db: x.DB, arrived: t.events, entries: make([]waitEntry, 0, len(b.Keys))}
 	w.deadline.wait, w.retry.wait = w, w
-	if b.Wait == 0 && b.Deadline != 0 {
-		b.Wait = max(1, b.Deadline-x.KS.Now())
-	}
 	if b.Wait != 0 && c.Deadline != 0 {
 		b.Wait = min(b.Wait, max(1, c.Deadline-s.clock.Millis))
 	}

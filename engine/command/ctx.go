@@ -73,8 +73,6 @@ type Block struct {
 	Wait    int64       // ms; 0: for ever
 	OnGone  bool        // also run again when a key is deleted or changes type (XREADGROUP)
 	Timeout func(r Reply)
-	// Deadline is the end in Unix ms, for callers of the first release. It counts if Wait is 0.
-	Deadline int64
 	// RetryAt is a time in Unix ms at which the command runs again even if no key has changed, or 0.
 	RetryAt int64
 	// TimeoutShowsData holds the reply of Timeout until what the command has read is durable.

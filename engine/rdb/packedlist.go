@@ -33,9 +33,6 @@ func (r *decoder) packedList() Value {
 	return v
 }
 
-// ItemCount returns the number of items that EachItem visits.
-func (v *Value) ItemCount() int { return len(v.Items) + v.packed }
-
 // EachItem calls f for the items of a list or set, packed or not. An item is valid only during the call.
 func (v *Value) EachItem(f func(item []byte)) {
 	for _, item := range v.Items {

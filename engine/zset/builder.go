@@ -28,7 +28,7 @@ func (b *Builder) Add(member []byte, score float64) {
 }
 
 // Finish returns the set. The builder must not be used afterwards.
-func (b *Builder) Finish() *ZSet {
+func (b *Builder) Finish() *Sorted {
 	z := b.z
 	z.tree.members.Index()
 	if b.mixed {
@@ -36,5 +36,5 @@ func (b *Builder) Finish() *ZSet {
 	}
 	z.tree.build(z.staged)
 	z.staged = nil
-	return &ZSet{z}
+	return z
 }

@@ -60,7 +60,7 @@ func TestChurn(t *testing.T) {
 				p := m[(i+round%2)%len(m)] // in order, or nearly
 				b.Add([]byte(p.member), p.score)
 			}
-			same(t, b.Finish().Sorted, m)
+			same(t, b.Finish(), m)
 		}
 		for want, view := range views {
 			if string(view) != want {

@@ -23,12 +23,6 @@ type Sorted struct {
 	staged []scored // members that wait for Index
 }
 
-// ZSet refers to a sorted set. Unlike Sorted it is comparable, as in earlier releases. See New.
-type ZSet struct{ *Sorted }
-
-// New returns an empty sorted set.
-func New() *ZSet { return &ZSet{new(Sorted)} }
-
 func mustBeNumber(score float64) {
 	if score != score {
 		panic("zset: NaN score")

@@ -107,7 +107,7 @@ func TestAgainstModel(t *testing.T) {
 	testtier.Slow(t)
 	for _, span := range []int{5, 300, 6000} {
 		r := rand.New(rand.NewPCG(1, uint64(span)))
-		z, m := New().Sorted, model{}
+		z, m := new(Sorted), model{}
 		for step := range 5 * span {
 			member := fmt.Sprint("m", r.IntN(span))
 			if r.IntN(50) == 0 {
@@ -168,7 +168,7 @@ func TestOrders(t *testing.T) {
 	}
 	for fill, f := range orders {
 		for empty, g := range orders {
-			z := New().Sorted
+			z := new(Sorted)
 			for i := range n {
 				z.Set(fmt.Append(nil, f(i)), float64(f(i)))
 			}
@@ -193,7 +193,7 @@ func TestOrders(t *testing.T) {
 }
 
 func TestLex(t *testing.T) {
-	z := New().Sorted
+	z := new(Sorted)
 	var members []string
 	for i := range 3000 {
 		members = append(members, fmt.Sprintf("%x", i*7))
@@ -214,7 +214,7 @@ func TestLex(t *testing.T) {
 }
 
 func TestZeroInfinityNaN(t *testing.T) {
-	z := New().Sorted
+	z := new(Sorted)
 	z.Set([]byte("b"), 0)
 	z.Set([]byte("a"), math.Copysign(0, -1))
 	z.Set([]byte("c"), math.Inf(-1))
@@ -242,7 +242,7 @@ func TestZeroInfinityNaN(t *testing.T) {
 func FuzzAgainstModel(f *testing.F) {
 	f.Add(bytes.Repeat([]byte{1, 7, 13, 100, 200, 201, 202, 255, 33, 90}, 100))
 	f.Fuzz(func(t *testing.T, ops []byte) {
-		z, m := New().Sorted, model{}
+		z, m := new(Sorted), model{}
 		for i, op := range ops {
 			member := fmt.Sprint(int(op&63) * (i%5 + 1))
 			switch {
@@ -265,7 +265,7 @@ func FuzzAgainstModel(f *testing.F) {
 }
 
 func TestRandomAndScan(t *testing.T) {
-	z := New().Sorted
+	z := new(Sorted)
 	for i := range 500 {
 		z.Set(fmt.Append(nil, i), float64(i))
 	}
@@ -289,7 +289,7 @@ func TestRandomAndScan(t *testing.T) {
 }
 
 func filled(n int) (*Sorted, [][]byte) {
-	z, members := New().Sorted, make([][]byte, n)
+	z, members := new(Sorted), make([][]byte, n)
 	for i := range members {
 		members[i] = fmt.Appendf(nil, "m%09d", i)
 	}
@@ -341,7 +341,7 @@ func TestStagingGivesTheSameSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for _, n := range []int{0, 1, leafCap - 1, leafCap, leafCap + 1, 500, leafCap*innerCap + 1, leafCap * innerCap * 2, 20000} {
 		for _, shuffled := range []bool{false, true} {
-			set, filled := New().Sorted, New()
+			set, filled := new(Sorted), new(Sorted)
 			var stage []func()
 			for i := range n {
 				m, s := fmt.Appendf(nil, "member %06d", i), float64(r.IntN(n/3+1))-float64(n/6)

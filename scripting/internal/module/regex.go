@@ -27,7 +27,7 @@ var errRegexSize = errors.New("expression too large")
 
 // regex is module.regex(pattern). It returns a function that tests a string, or nil and the reason.
 func (hs *API) regex(c *lua.Call) int {
-	if hs.host.Loading() != nil { // a node of an older release could not load the library
+	if hs.host.Loading() != nil { // a node of 0.7.0 could not load the library
 		c.Errorf("module.regex cannot be called while a library is loaded")
 	}
 	pattern := c.CheckString(1)
