@@ -313,3 +313,29 @@ func TestFollowerAboveLimit(t *testing.T) {
 	}
 	c.agree()
 }
+
+func TestElectedNodeDoesNotAskItself(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	failover, setting, other := c.dial(1), c.dial(1), c.dial(1)
+	setting.do("CLUSTER SLOTS") // it is no longer proxied
+	c.change(func() { c.early = true })
+	c.elect(1)
+	for range testwait.Polls() {
+		s, elected := c.running(1), false
+		if s.Do(func() { elected = s.member.view.Leader == s.member.view.Self }); elected {
+			break
+		}
+	}
+	if got := failover.do("CLUSTER FAILOVER"); !strings.Contains(got, "CLUSTERDOWN") {
+		t.Errorf("CLUSTER FAILOVER = %s, want CLUSTERDOWN", got)
+	}
+	setting.send("CONFIG SET maxmemory 1gb")
+	setting.silent(other)
+	if n := other.infoNumber("total_connections_received"); n > 10 {
+		t.Errorf("the node has accepted %d connections", n)
+	}
+	c.change(func() { c.early = false })
+	if got := setting.read(); !strings.Contains(got, "OK") {
+		t.Errorf("CONFIG SET = %s once the node serves, want OK", got)
+	}
+}

@@ -134,7 +134,8 @@ func (p *peers) askLeader(x *command.Ctx, args [][]byte) error {
 
 // askLeaderThen is askLeader with a function, on any goroutine, that turns the leader's answer into the reply.
 func (p *peers) askLeaderThen(x *command.Ctx, args [][]byte, then func(answer []byte) []byte) error {
-	if p.member.leader() == nil {
+	// A node that has won the election and does not serve yet would ask itself, on one more connection each time.
+	if p.member.leader() == nil || p.member.view.Leader == p.member.view.Self {
 		return errClusterDown
 	}
 	view, store, timeout := p.member.view, p.member.store, p.member.askTimeout()

@@ -120,9 +120,9 @@ func (rt *router) redirect(x *command.Ctx) error {
 }
 
 // whenSynced returns action, or errPark while this node's users may be out of date: the leader trusts a follower to
-// have authenticated its clients.
+// have authenticated its clients. A node that is about to lead has no other leader to ask, so the command waits for that too.
 func (m *member) whenSynced(action error) error {
-	if m.view.Syncing {
+	if m.view.Syncing || action == errAsk && m.view.Leader == m.view.Self {
 		return errPark
 	}
 	return action

@@ -29,6 +29,7 @@ type fakeCluster struct {
 	log    []fakeEntry // committed
 	open   []fakeEntry // not committed yet
 	held   bool        // nothing is committed until release
+	early  bool        // the leader has won its election, and may not serve yet
 	term   uint64
 	format uint64    // that every node can read
 	leader *fakeNode // nil: none
@@ -246,7 +247,7 @@ func (c *fakeCluster) viewOf(n *fakeNode) *cluster.View {
 		leader = nil
 	}
 	if leader != nil {
-		v.Leader, v.Elected = leader.id, leader == n
+		v.Leader, v.Elected = leader.id, leader == n && !c.early
 	}
 	for _, other := range c.nodes {
 		node := cluster.Node{ID: other.id, Host: "127.0.0.1", Port: other.port, Alive: other == n || !other.cut && !n.cut}
