@@ -61,8 +61,8 @@ node-packages: $(addsuffix /node_modules/.package-lock.json,.ci clients/ts tests
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --prefer-offline --loglevel=error --no-audit --no-fund
 # TestRaceCoversGoroutines fails if a package that starts goroutines is missing here.
-RACE_PACKAGES = ./internal/handoff ./internal/redial ./internal/tcpconn ./client/... ./internal/wire/respclient ./engine/datatype/search/ann \
-  ./persistence/... ./cluster/... ./server/... ./evaldtest ./bench/... ./cli/...
+RACE_PACKAGES = ./internal/handoff ./internal/redial ./internal/tcpconn ./client/... ./internal/wire/respclient \
+  ./engine/datatype/search/ann ./persistence/... ./cluster/... ./server/... ./evaldtest ./bench/... ./cli/...
 # Key derivation shares no memory, and with instrumentation it takes most of the time that a handshake may take.
 NOT_INSTRUMENTED = $(foreach p,sha256 hmac pbkdf2,'-gcflags=crypto/internal/fips140/$(p)=-race=false')
 # These repeat one pattern of concurrency over many inputs, so they run only without the race detector.

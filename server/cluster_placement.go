@@ -1,7 +1,7 @@
 package server
 
-// The server's part in replica-priority. The store says which node should be the leader (cluster/replica/placement.go), and the server transfers
-// leadership as for CLUSTER FAILOVER, so that no write is lost or refused.
+// The server's part in replica-priority. The store says which node should be the leader (cluster/replica/placement.go), and the
+// server transfers leadership as for CLUSTER FAILOVER, so that no write is lost or refused.
 
 // A placedStore is a ClusterStore whose nodes have priorities.
 type placedStore interface {
