@@ -130,7 +130,7 @@ func TestPage(t *testing.T) {
 	options := func(o ...string) { want(t, c, "0", append([]string{"EVALSHA", create, "2", "b", "b:info"}, o...)...) }
 	want(t, c, "[0]", page("none", "0", "10")...)
 	do(t, c, "ZADD", "b", "1.5", "a", "3", "b", "3", "c", "-inf", "d", "0", "e")
-	want(t, c, "NOBOARD b has no options yet: make the board by lb_create", page("b", "0", "2")...)
+	want(t, c, "NOBOARD b has no options in b:info: make the board by lb_create, and pass its info key", page("b", "0", "2")...)
 	want(t, c, "1", "EVALSHA", create, "2", "b", "b:info")
 	want(t, c, "[5 1 c 3  2 b 3 ]", page("b", "0", "2")...)
 	want(t, c, "[5 4 e 0  5 d -inf ]", page("b", "3", "1000")...)

@@ -12,8 +12,8 @@ func refused() []Parameter {
 				"(docs/operate/cluster.md). --shards divides the keys"),
 			Summary: "Redis shards the keyspace."},
 		{Name: "cluster-legacy-handshake", PerNode: true, Default: "no", Mode: Immutable,
-			Value:   only(Bool{new(bool)}, "no", "nodes always connect by TLS, and a rolling upgrade starts from 0.7.0"),
-			Summary: "Allows the handshake of evald 0.1, without TLS."},
+			Value:   only(Bool{new(bool)}, "no", "remove it: nodes always connect by TLS, and a rolling upgrade starts from 0.7.0"),
+			Summary: "The handshake of evald 0.1, without TLS."},
 		{Name: "oom-score-adj", Default: "no",
 			Value: only(Enum{new(string), []string{"no", "yes", "relative", "absolute"}}, "no", "set it where the process is started, "+
 				"for example with OOMScoreAdjust= in the systemd unit"),

@@ -27,7 +27,7 @@ local function open_board(keys, at, writes)
   if o[1] ~= 'desc' and o[1] ~= 'asc' then -- another hash, such as part m, may have a field order
     b.ranks = nil
     if writes or redis.call('ZCARD', z) > 0 then
-      return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
+      return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options in ' .. info .. ': make the board by lb_create, and pass its info key')
     end
     return b, 2
   end
