@@ -5,8 +5,8 @@ package jsondoc
 // A Cursor iterates over the entries of a container.
 type Cursor struct{ at cursor }
 
-// Cursor returns a cursor before the first entry. A scalar has no entries.
-func (v Value) Cursor() Cursor { return Cursor{v.entries(0)} }
+// Start puts a zero Cursor before the first entry of v. A scalar has no entries.
+func (c *Cursor) Start(v Value) { c.at.start(v, 0) }
 
 // Next moves to the next entry, and reports whether there is one.
 func (c *Cursor) Next() bool { return c.at.next() }
@@ -16,6 +16,9 @@ func (c *Cursor) Pos() int { return c.at.pos }
 
 // Name returns the name of a member, which is Missing in an array.
 func (c *Cursor) Name() Value { return c.at.name }
+
+// NameBytes returns the text of Name.
+func (c *Cursor) NameBytes() []byte { return c.at.name.b }
 
 // Value returns the element, or the value of the member.
 func (c *Cursor) Value() Value { return c.at.value }

@@ -190,22 +190,27 @@ type cursor struct {
 
 // entries returns a cursor before the entry at position from. A scalar has no entries.
 func (v Value) entries(from int) (c cursor) {
+	c.start(v, from)
+	return c
+}
+
+// start is entries for a zero cursor that stays in place: copying one takes as long as reading an entry.
+func (c *cursor) start(v Value, from int) {
 	c.value.m, c.pos = v.m, from-1
 	if !v.isContainer() {
-		return c
+		return
 	}
 	kind := v.Kind()
 	c.object = kind == Object
 	if v.tag == tagRef {
 		c.tree = v.ref()
-		return c
+		return
 	}
 	at := 0
 	for ; from > 0 && at < len(v.b); from-- {
 		at = skip(v.b, at, kind.width())
 	}
 	c.tail = v.b[at:]
-	return c
 }
 
 func (c *cursor) next() bool {

@@ -71,7 +71,8 @@ func (w *Writer) Value(v jsondoc.Value) lua.Value {
 	case jsondoc.Object:
 		return w.object(v, n)
 	}
-	c := v.Cursor()
+	var c jsondoc.Cursor
+	c.Start(v)
 	return w.List(n, func(int) jsondoc.Value {
 		c.Next()
 		return c.Value()
@@ -96,16 +97,18 @@ func (w *Writer) List(n int, at func(i int) jsondoc.Value) lua.Value {
 }
 
 func (w *Writer) object(v jsondoc.Value, n int) lua.Value {
-	first := v.Cursor()
+	var first jsondoc.Cursor
+	first.Start(v)
 	first.Next()
-	shape := &w.shapes[xxh3.HashSeed(first.Name().Bytes(), uint64(n))%uint64(len(w.shapes))]
+	shape := &w.shapes[xxh3.HashSeed(first.NameBytes(), uint64(n))%uint64(len(w.shapes))]
 	meta, known := *shape, n <= maxShared && hasNames(*shape, v, n)
 	if !known {
 		meta = NewMetatable(w.State, jsondoc.Object, min(n, 1<<16))
 	}
 	t := w.State.NewTable(0, min(n, 1<<16))
 	t.SetMetatable(meta)
-	c := v.Cursor()
+	var c jsondoc.Cursor
+	c.Start(v)
 	for c.Next() {
 		if !known {
 			meta.SetInt(w.State, c.Pos()+1, w.Value(c.Name()))
@@ -124,9 +127,10 @@ func hasNames(meta *lua.Table, object jsondoc.Value, n int) bool {
 	if meta == nil || meta.Len() != n {
 		return false
 	}
-	c := object.Cursor()
+	var c jsondoc.Cursor
+	c.Start(object)
 	for c.Next() {
-		if !bytes.Equal(meta.GetInt(c.Pos()+1).Bytes(), c.Name().Bytes()) {
+		if !bytes.Equal(meta.GetInt(c.Pos()+1).Bytes(), c.NameBytes()) {
 			return false
 		}
 	}
