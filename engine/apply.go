@@ -13,15 +13,14 @@ import (
 	"github.com/evald/evald/engine/stream"
 )
 
-// An Applier takes the rows of committed entries. It is a RowWriter between Begin and End:
+// An Applier takes the rows of committed entries. It is a PatchWriter between Begin and End:
 //
 //	a.Begin()
-//	...       // Set, Delete and DeleteRange, in the order in which EncodeTurn made the rows
+//	...       // Set, Patch, Delete and DeleteRange, in the order in which EncodeTurn made the rows
 //	err := a.End()
 //
 // An entry has the rows of one or more whole turns. It is one unit: its rows become visible together, and leave touches
-// for WATCH, blocked clients and client tracking. They leave nothing for EncodeTurn. To apply the newest entry again does
-// no harm.
+// for WATCH, blocked clients and client tracking. They leave nothing for EncodeTurn. Each entry must be applied once.
 //
 // The unit has a yield point before each row. It can be suspended there, once its owner has called TrackReads: readers then see the state
 // before the entry, or wait if they need a key that it has changed.
@@ -39,8 +38,9 @@ type Applier struct {
 	loose   []uint32 // objects whose key has gone; they may get another one before the entry ends
 	// waiting holds element rows that cannot be applied yet: their object or, in a stream, their consumer comes later.
 	waiting map[string][]byte
-	time    int64 // see Time
-	err     error // the first of this entry
+	patched []byte // scratch
+	time    int64  // see Time
+	err     error  // the first of this entry
 }
 
 // openObject is the object to which the latest element row belongs. Many rows in a row belong to one object.
@@ -314,13 +314,15 @@ func (a *Applier) object(r *headerRow) uint32 {
 // release takes the object away from e, whose row changes or goes. An object that already belongs to another key, whose
 // row came first, stays there.
 func (a *Applier) release(db *DB, e entry) {
-	if !entryKind(e).big() {
-		return
+	if entryKind(e).big() && db.hasObject(e) {
+		a.loosen(entryObject(e))
 	}
-	i := entryObject(e)
-	if o := a.ks.objects.at(i); o.owner == uint8(db.id) && bytes.Equal(o.name, entryKey(e)) {
-		a.loosen(i)
-	}
+}
+
+// hasObject reports whether the object of e belongs to its key. Within an entry of the log, another key may have taken it already.
+func (db *DB) hasObject(e entry) bool {
+	o := db.ks.objects.at(entryObject(e))
+	return o.owner == uint8(db.id) && bytes.Equal(o.name, entryKey(e))
 }
 
 func (a *Applier) loosen(i uint32) {

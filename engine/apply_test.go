@@ -21,6 +21,11 @@ func (e *entry) Set(key, value []byte) {
 	*e = append(*e, func(w engine.RowWriter) { w.Set(key, value) })
 }
 
+func (e *entry) Patch(key, patch []byte) {
+	key, patch = append([]byte{}, key...), append([]byte{}, patch...)
+	*e = append(*e, func(w engine.RowWriter) { w.(engine.PatchWriter).Patch(key, patch) })
+}
+
 func (e *entry) Delete(key []byte) {
 	key = append([]byte{}, key...)
 	*e = append(*e, func(w engine.RowWriter) { w.Delete(key) })
@@ -39,16 +44,17 @@ func (e entry) apply(a *engine.Applier) error {
 	return a.End()
 }
 
-// both is a RowWriter that passes every row to two others.
-type both struct{ a, b engine.RowWriter }
+// both is a PatchWriter that passes every row to two others.
+type both struct{ a, b engine.PatchWriter }
 
+func (w both) Patch(key, patch []byte)     { w.a.Patch(key, patch); w.b.Patch(key, patch) }
 func (w both) Set(key, value []byte)       { w.a.Set(key, value); w.b.Set(key, value) }
 func (w both) Delete(key []byte)           { w.a.Delete(key); w.b.Delete(key) }
 func (w both) DeleteRange(from, to []byte) { w.a.DeleteRange(from, to); w.b.DeleteRange(from, to) }
 
 // TestApplierFollows runs random units on one keyspace and gives their rows to another. The two must be equal after every
-// entry. An entry has the rows of up to three turns, some are applied twice, and now and then the follower begins anew
-// from what is stored.
+// entry. An entry has the rows of up to three turns, some without patches are applied twice, and now and then the follower
+// begins anew from what is stored.
 func TestApplierFollows(t *testing.T) {
 	testtier.Slow(t)
 	seeds, turns := uint64(150), 100
@@ -70,12 +76,16 @@ func TestApplierFollows(t *testing.T) {
 				applier = follower.NewApplier()
 			}
 			var e entry
+			patches := stored.Patches
 			for range 1 + rng.IntN(3) {
 				w.Turn()
 				leader.EncodeTurn(both{&e, stored})
 				turn++
 			}
-			for range 1 + rng.IntN(2) {
+			for i := range 1 + rng.IntN(2) {
+				if i > 0 && stored.Patches > patches {
+					break
+				}
 				if err := errors.Join(append(follower.Check(), e.apply(applier))...); err != nil {
 					t.Fatalf("seed %d turn %d: %v", seed, turn, err)
 				}

@@ -333,7 +333,8 @@ func (ks *Keyspace) reattach(u *unit) {
 	if a == nil || !a.detached {
 		return
 	}
-	// The larger list stays where it is. The order does not matter: rows hold the present values.
+	// The larger list stays where it is. Rows hold the present values, so the order only matters for the bases of entries.
+	ks.turn.reordered = true
 	own, turn := changes{ks.turn.touches, ks.turn.arena}, a.changes
 	for i := range u.first {
 		*own.touches.At(i) = touch{kind: touchShape} // the turn has these itself

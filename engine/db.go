@@ -169,9 +169,12 @@ const (
 
 // change prepares e for a change within its block. It records the touch and, under undo, the block's
 // previous bytes. The caller must change the returned entry, which may be another block.
-func (db *DB) change(e entry) entry {
+func (db *DB) change(e entry) entry { return db.changeBlock(e, true) }
+
+// changeBlock is change. If most of the value will stay, as edited says, its row may be stored as a patch.
+func (db *DB) changeBlock(e entry, edited bool) entry {
 	m, ks := entryMeta(e), db.ks
-	ks.patches.edit.head = 0
+	edited = edited && len(entryValue(e)) >= minPatched
 	if *m&flagOwned != 0 {
 		*m |= flagDirty // the entry's first touch in this unit restores it
 		db.modified(entryKey(e))
@@ -181,12 +184,17 @@ func (db *DB) change(e entry) entry {
 		ks.unit.bytes += headerBytes + entryKeyLen(e) + len(entryValue(e))
 	}
 	if !ks.unit.undo {
-		db.touchEntry(entryKey(e), e, false)
+		if db.touchEntry(entryKey(e), e, false); edited {
+			db.keepHeaderBase(e)
+		}
 		*m |= flagDirty
 		return e
 	}
 	if block := entryBlock(e); len(block) <= maxSavedBlock && len(ks.undo) < maxSavedArena {
 		ks.record(touch{kind: touchEntry, db: uint8(db.id), name: ks.save(entryKey(e)), prev: ks.saveUndo(block)})
+		if edited {
+			db.keepHeaderBase(e)
+		}
 		*m |= flagDirty
 		ks.own(e)
 		return e

@@ -176,20 +176,18 @@ func (h *Hash) setCompact(field, val []byte) (created, ok bool) {
 	if h.e != nil {
 		b = h.inline()
 	}
-	if len(b) >= minPatched {
+	if len(b) >= 1<<10 { // the search and undo will read all of it
 		prefetchBytes(b)
 	}
-	ks, n, growth, replaced := h.db.ks, compact.Len(b)/2, compact.SizeOf(val), 0
+	ks, n, growth := h.db.ks, compact.Len(b)/2, compact.SizeOf(val)
 	off := compact.Find(b, compact.First(b), field, 1)
 	if off < 0 {
 		n, growth = n+1, growth+compact.SizeOf(field)
 	} else {
 		off = compact.Next(b, off)
-		replaced = compact.SizeAt(b, off)
-		growth -= replaced
+		growth -= compact.SizeAt(b, off)
 	}
-	was := h.outgrown()
-	outgrown := was || ks.Limits.outgrowsHash(n, max(len(field), len(val)))
+	outgrown := h.outgrown() || ks.Limits.outgrowsHash(n, max(len(field), len(val)))
 	if outgrown && !ks.fitsMedium(n, ks.Limits.HashMaxListpackEntries, len(b)+growth) {
 		return false, false
 	}
@@ -197,11 +195,7 @@ func (h *Hash) setCompact(field, val []byte) (created, ok bool) {
 		h.setMedium(KindHashCompact, compact.Append(compact.Append(h.editWithin(growth, field, val), field), val), outgrown)
 		return true, true
 	}
-	firstTouch := ks.turn.touches.Len()
 	h.setMedium(KindHashCompact, compact.Replace(h.editWithin(growth, val), off, val), outgrown)
-	if outgrown == was { // an edit cannot describe a change of the row's flags
-		ks.patches.edit = edit{touch: firstTouch, head: off, tail: len(b) - off - replaced}
-	}
 	return false, true
 }
 

@@ -121,7 +121,7 @@ type Keyspace struct {
 	// PAUSE). Expired fields of hashes are still removed.
 	ExpirePaused bool
 	// Following is set while another node leads, whose rows an Applier brings. Expired keys and fields are hidden until that
-	// node deletes them, and whatever a unit changes concerns this node alone: it has no rows to store.
+	// node deletes them, and only the Applier changes keys. What else a unit changes concerns this node alone: it has no rows to store.
 	Following bool
 	// StoresTime lets ShowTime ask for a commit. It is set while turns can be made durable.
 	StoresTime bool

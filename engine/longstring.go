@@ -7,7 +7,7 @@ package engine
 //	'l'           length u32, if the string has grown since; bytes that no row covers are zero
 //	'p' page u32  a page that has changed since, which overrides the base
 //
-// So SET writes one row and SETBIT one page, and the rows take at most about twice the value. The base is only
+// So SET writes one row and SETBIT patches one page, and the rows take at most about twice the value. The base is only
 // rewritten while it is the only row: replacing a patched string makes a new object.
 
 import (
@@ -21,7 +21,8 @@ import (
 
 const (
 	maxInlineString = 4096
-	stringPage      = 256 // small, because one insert into a Bloom filter changes many pages
+	stringShift     = 8
+	stringPage      = 1 << stringShift // small, because a page within the base is written whole when it first changes
 
 	subLength = 'l'
 	subPage   = 'p'
@@ -30,9 +31,10 @@ const (
 
 type longString struct {
 	b       []byte
-	base    int    // length of the base row
-	patched bool   // it may have other rows than the base
-	scope   uint64 // the undo scope in which it was made
+	base    int      // length of the base row
+	patched bool     // it may have other rows than the base
+	paged   []uint64 // bit set of the pages within the base that have a row
+	scope   uint64   // the undo scope in which it was made
 	pool    *stringSlabs
 	slab    *slab // in which b lies, or nil
 }
@@ -68,7 +70,7 @@ func (s *longString) resize(n int) {
 }
 
 func (s *longString) setBase(val []byte) {
-	if s.base = len(val); stringCapacity(len(val)) != cap(s.b) {
+	if s.base, s.paged = len(val), nil; stringCapacity(len(val)) != cap(s.b) {
 		s.reallocate(val, len(val))
 	} else {
 		s.b = bigcopy.Append(s.b[:0], val)
@@ -87,13 +89,31 @@ func (s *longString) putElement(sub, val []byte) error {
 		if at+len(val) > len(s.b) {
 			return errors.New("page beyond the end of a string")
 		}
-		copy(s.b[at:], val)
+		s.storedPage(at/stringPage, copy(s.b[at:], val))
 	default:
 		return errors.New("bad row of a string")
 	}
 	s.patched = true
 	return nil
 }
+
+// storedPage notes that a page has a row of n bytes.
+func (s *longString) storedPage(page, n int) {
+	if at := page * stringPage; at < s.base && n >= min(stringPage, s.base-at) {
+		if s.paged == nil {
+			s.paged = make([]uint64, s.base/stringPage/64+1)
+		}
+		s.paged[page/64] |= 1 << (page % 64)
+	}
+}
+
+// takesPatches reports whether the row of a page has all its bytes. Beyond the base, a page without a row is zeros.
+func (s *longString) takesPatches(page int) bool {
+	return page*stringPage >= s.base || s.paged != nil && s.paged[page/64]&(1<<(page%64)) != 0
+}
+
+func (s *longString) pagedBytes(uint32) ([]byte, int)            { return s.b, stringShift }
+func (s *longString) appendPagesSub(dst []byte, _ uint32) []byte { return append(dst, subPage) }
 
 // element and elements present the whole value as a base row. Turns are encoded by encodeString.
 func (s *longString) element(dst, sub []byte) ([]byte, bool) {
@@ -267,7 +287,7 @@ func (ks *Keyspace) patch(i uint32, n, from, to int) []byte {
 }
 
 // patchDifferences gives the long string e the value val, of the same length, and touches the pages that differ.
-// It always touches the first: a follower caches the cardinality of a HyperLogLog there on its own.
+// It always touches the first: a follower of 0.7.0 caches the cardinality of a HyperLogLog there on its own.
 func (db *DB) patchDifferences(key []byte, e entry, val []byte) {
 	i := entryObject(e)
 	b := db.GrowString(key, len(val), 0, stringPage)
@@ -296,34 +316,34 @@ func (ks *Keyspace) undoString(t *touch) {
 	ks.objects.used += o.v.memory() - before
 }
 
-// A stringRow names a row of a long string or of a module's buffer: a page by its number, baseRow or lengthRow.
-type stringRow struct{ obj, buffer, row uint32 }
+// An objectRow names a row of a long string or of a module's buffer: a page by its number, baseRow or lengthRow.
+type objectRow struct{ obj, buffer, row uint32 }
 
 const (
 	baseRow = math.MaxUint32 - iota
 	lengthRow
 )
 
-// stringRows is the set of rows that one pass over the touches has written.
-type stringRows map[stringRow]struct{}
+// rowSet is the set of rows that one pass over the touches has written.
+type rowSet map[objectRow]struct{}
 
 // add reports whether the row is new.
-func (m stringRows) add(obj, row uint32) bool { return m.insert(stringRow{obj: obj, row: row}) }
+func (m rowSet) add(obj, row uint32) bool { return m.insert(objectRow{obj: obj, row: row}) }
 
-func (m stringRows) insert(r stringRow) bool {
+func (m rowSet) insert(r objectRow) bool {
 	n := len(m)
 	m[r] = struct{}{}
 	return len(m) > n
 }
 
-func (m *stringRows) reset() {
+func (m *rowSet) reset() {
 	if *m == nil || len(*m) > 1<<12 { // clearing takes time in proportion to the largest size so far
-		*m = stringRows{}
+		*m = rowSet{}
 	}
 	clear(*m)
 }
 
-// encodeString writes the rows of a touchBase or a touchPatch, unless an earlier touch has written them.
+// encodeString writes the base of a touchBase or the length of a touchPatch, unless an earlier touch has, and collects the changed range.
 func (ks *Keyspace) encodeString(w RowWriter, t *touch) {
 	b, o := &ks.rowBuf, ks.objects.at(t.obj)
 	if o.v == nil || o.id != t.id || o.gone {
@@ -342,12 +362,7 @@ func (ks *Keyspace) encodeString(w RowWriter, t *touch) {
 		b.key, b.val = append(b.key, subLength), binary.BigEndian.AppendUint32(b.val[:0], uint32(len(s.b)))
 		w.Set(b.key, b.val)
 	}
-	for p, end := r.pages(); p < end; p++ {
-		if b.written.add(t.obj, uint32(p)) {
-			b.key = binary.BigEndian.AppendUint32(append(b.key[:elementPrefix], subPage), uint32(p))
-			w.Set(b.key, s.b[p*stringPage:min((p+1)*stringPage, len(s.b))])
-		}
-	}
+	b.edits.of(t.obj, 0).add(r.from, r.to)
 }
 
 // stringPool keeps removed long strings, so that overwriting values leaves no garbage. Slabbed ones are kept without their cell.

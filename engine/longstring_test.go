@@ -28,7 +28,7 @@ func (r *replicated) turn(f func(db *engine.DB)) (size int) {
 	f(r.leader.DB(0))
 	r.leader.End()
 	var e entry
-	var written enginetest.Rows
+	var written valueBytes
 	r.leader.EncodeTurn(both{&e, both{&r.stored, &written}})
 	if err := errors.Join(append(r.leader.Check(), e.apply(r.follower.NewApplier()), r.stored.Verify(r.leader))...); err != nil {
 		r.t.Fatal(err)
@@ -36,12 +36,16 @@ func (r *replicated) turn(f func(db *engine.DB)) (size int) {
 	if r.leader.Digest() != r.follower.Digest() {
 		r.t.Fatal("the follower differs: ", enginetest.Diff(r.leader, r.follower))
 	}
-	for i := range written.Len() {
-		_, value := written.Row(i)
-		size += len(value)
-	}
-	return size
+	return int(written)
 }
+
+// valueBytes counts the bytes of values and patches.
+type valueBytes int
+
+func (n *valueBytes) Set(_, value []byte)   { *n += valueBytes(len(value)) }
+func (n *valueBytes) Patch(_, patch []byte) { *n += valueBytes(len(patch)) }
+func (*valueBytes) Delete([]byte)           {}
+func (*valueBytes) DeleteRange(_, _ []byte) {}
 
 var longKey, longValue = []byte("long"), bytes.Repeat([]byte("0123456789"), 10_000)
 

@@ -31,8 +31,8 @@ const (
 type ModuleType struct {
 	Name    string // what TYPE replies
 	Version int    // of the layout of the buffers
-	// PageSize is the unit in which changes are logged: a power of two from 64 to 4096. Small pages suit scattered
-	// writes, and large ones load faster. A value is inline up to 16 pages or 4 KB, whichever is less.
+	// PageSize is a power of two from 64 to 4096. A value is inline up to 16 pages or 4 KB, whichever is less. It is also the
+	// size of the rows of a value that was made before store format 12.
 	PageSize int
 }
 
@@ -61,6 +61,7 @@ func (t ModuleType) appendHeader(dst []byte) []byte {
 }
 
 func (h typeHeader) version() int   { return int(binary.BigEndian.Uint16(h)) }
+func (h typeHeader) shift() int     { return int(h[2]) }
 func (h typeHeader) pageSize() int  { return 1 << h[2] }
 func (h typeHeader) size() int      { return 4 + int(h[3]) }
 func (h typeHeader) name() []byte   { return h[4:h.size()] }

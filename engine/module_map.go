@@ -211,6 +211,7 @@ func (x ModuleMap) change(key, value []byte, set bool) (added bool) {
 		if m.o.scope != db.ks.undoScope() {
 			db.ks.scratch = appendEntrySub(db.ks.scratch[:0], x.id, key)
 			db.ks.touchElement(entryObject(m.v.e), db.ks.scratch)
+			x.keepEntryBase(key, len(value))
 		} else {
 			db.ks.unit.bytes += elementPrefix + entrySub + len(key)
 		}

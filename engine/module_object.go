@@ -2,9 +2,9 @@ package engine
 
 // A large module value. Each buffer is contiguous in memory. The element rows, by sub-key:
 //
-//	(empty)           the typeHeader
+//	(empty)           the typeHeader; since store format 12 it may be followed by the log2 of the page size, u8, which overrides its own
 //	id u32            length u32 of a buffer that is not empty
-//	id u32, page u32  a page without its trailing zeros; a page of zeros has no row
+//	id u32, page u32  a page, perhaps without trailing zeros; a page of zeros needs no row
 //	id u32, "entry", key  an entry of a map: see module_map.go
 //
 // A load meets the rows in this order. putElement refuses a page that comes early, so an Applier retries it.
@@ -22,6 +22,9 @@ const (
 	lengthSub = 4 // bytes of the sub-keys
 	pageSub   = 8
 
+	// patchedShift is the log2 of the page size where changes are patches. Large rows make writing, loading and compacting cheap.
+	patchedShift = 12
+
 	moduleObjectBytes = 320     // the struct, the header and an empty Go map
 	bufferSlotBytes   = 48      // a buffer's share of the Go map
 	minBufferSlots    = 6       // the smallest Go map takes as much as these
@@ -32,6 +35,7 @@ const (
 
 type moduleObject struct {
 	header  typeHeader // nil until its row is applied
+	shift   int        // log2 of the size of its pages
 	buffers map[uint32][]byte
 	low     [4][]byte // the first buffers again, to spare most accesses the map
 	bytes   int       // sum of the lengths of buffers and entries
@@ -53,7 +57,11 @@ type moduleObject struct {
 }
 
 func newModuleObject(h typeHeader) *moduleObject {
-	return &moduleObject{header: h, buffers: map[uint32][]byte{}}
+	o := &moduleObject{header: h, buffers: map[uint32][]byte{}}
+	if h != nil {
+		o.shift = h.shift()
+	}
+	return o
 }
 
 // resize sets a buffer's length. Only a buffer that changes its size gets spare capacity: most large ones never do.
@@ -115,9 +123,20 @@ func (o *moduleObject) page(sub []byte) []byte {
 	if o.header == nil {
 		return nil
 	}
-	b, size := o.buffers[binary.BigEndian.Uint32(sub)], o.header.pageSize()
+	b, size := o.buffers[binary.BigEndian.Uint32(sub)], 1<<o.shift
 	from := int(binary.BigEndian.Uint32(sub[lengthSub:])) * size
 	return b[min(from, len(b)):min(from+size, len(b))]
+}
+
+func (o *moduleObject) pagedBytes(id uint32) ([]byte, int) {
+	if int(id) < len(o.low) {
+		return o.low[id], o.shift
+	}
+	return o.buffers[id], o.shift
+}
+
+func (o *moduleObject) appendPagesSub(dst []byte, id uint32) []byte {
+	return binary.BigEndian.AppendUint32(dst, id)
 }
 
 func trimZeros(b []byte) []byte {
@@ -130,7 +149,10 @@ func trimZeros(b []byte) []byte {
 func (o *moduleObject) element(dst, sub []byte) ([]byte, bool) {
 	switch len(sub) {
 	case 0:
-		return append(dst, o.header...), true
+		if dst = append(dst, o.header...); o.header != nil && o.shift != o.header.shift() {
+			dst = append(dst, byte(o.shift))
+		}
+		return dst, true
 	case lengthSub:
 		n := len(o.buffers[binary.BigEndian.Uint32(sub)])
 		return binary.BigEndian.AppendUint32(dst, uint32(n)), n > 0
@@ -147,7 +169,9 @@ func (o *moduleObject) element(dst, sub []byte) ([]byte, bool) {
 func (o *moduleObject) putElement(sub, val []byte) error {
 	switch h := typeHeader(val); {
 	case len(sub) == 0 && h.valid() && h.size() == len(h):
-		o.header = bytes.Clone(val)
+		o.header, o.shift = bytes.Clone(val), h.shift()
+	case len(sub) == 0 && h.valid() && h.size() == len(h)-1 && val[h.size()] == patchedShift:
+		o.header, o.shift = bytes.Clone(val[:h.size()]), patchedShift
 	case len(sub) == lengthSub && len(val) == 4 && binary.BigEndian.Uint32(val) <= MaxModuleBuffer:
 		o.resize(binary.BigEndian.Uint32(sub), int(binary.BigEndian.Uint32(val)))
 	case len(sub) == pageSub:
@@ -180,12 +204,12 @@ func (o *moduleObject) dropElement(sub []byte) {
 }
 
 func (o *moduleObject) elements(f func(sub, val []byte) bool) {
-	if !f(nil, o.header) {
+	if header, _ := o.element(nil, nil); !f(nil, header) {
 		return
 	}
 	var sub [pageSub]byte
 	var length [4]byte
-	size := o.header.pageSize()
+	size := 1 << o.shift
 	for id, b := range o.each {
 		binary.BigEndian.PutUint32(sub[:], id)
 		binary.BigEndian.PutUint32(length[:], uint32(len(b)))
@@ -207,7 +231,7 @@ func (o *moduleObject) length() int {
 	if o.header == nil {
 		return 0
 	}
-	return 1 + 2*len(o.buffers) + o.entries + o.bytes/o.header.pageSize()
+	return 1 + 2*len(o.buffers) + o.entries + o.bytes>>o.shift
 }
 
 func (o *moduleObject) memory() int64 {
@@ -228,8 +252,7 @@ func (o *moduleObject) pages(from, to int) (first, end int) {
 	if from >= to {
 		return 0, 0
 	}
-	shift := o.header[2]
-	return from >> shift, (to-1)>>shift + 1
+	return from >> o.shift, (to-1)>>o.shift + 1
 }
 
 // touchBuffer records that b[from:to] of a buffer b, and perhaps its length, are about to change. The touch's name is
@@ -240,7 +263,7 @@ func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int) {
 	}
 	ks, le := m.v.db.ks, binary.LittleEndian
 	first, end := m.o.pages(from, to)
-	ks.unit.bytes += (end-first+1)*(elementPrefix+pageSub) + (end-first)*m.o.header.pageSize()
+	ks.unit.bytes += (end-first+1)*(elementPrefix+pageSub) + min(2*(to-from)+m.o.header.pageSize(), (end-first)<<m.o.shift)
 	if m.o.scope == ks.undoScope() {
 		return
 	}
@@ -296,34 +319,22 @@ func (ks *Keyspace) revertBuffer(o *moduleObject, t *touch) {
 	ks.touchedBits(t, func(at int, mask byte) { b[at] &^= mask })
 }
 
-// encodeBuffer writes the rows of a touchBuffer, unless an earlier touch has written them.
+// encodeBuffer writes the length of a touchBuffer, unless an earlier touch has, and collects the changed ranges.
 func (ks *Keyspace) encodeBuffer(w RowWriter, t *touch) {
 	b, slot := &ks.rowBuf, ks.objects.at(t.obj)
 	if slot.v == nil || slot.id != t.id || slot.gone {
 		return
 	}
 	o, r, id := slot.v.(*moduleObject), ks.patchRange(t), ks.touchedBuffer(t)
-	write := func(row uint32) {
-		if !b.written.insert(stringRow{t.obj, id, row}) {
-			return
-		}
-		var ok bool
-		if b.val, ok = o.element(b.val[:0], b.key[elementPrefix:]); ok {
+	if buffer, _ := o.pagedBytes(id); r.length != len(buffer) && b.written.insert(objectRow{t.obj, id, lengthRow}) {
+		b.key = o.appendPagesSub(slot.home.rowPrefix(b.key[:0], slot.id), id)
+		if b.val = binary.BigEndian.AppendUint32(b.val[:0], uint32(len(buffer))); len(buffer) > 0 {
 			w.Set(b.key, b.val)
 		} else {
 			w.Delete(b.key)
 		}
 	}
-	b.key = binary.BigEndian.AppendUint32(slot.home.rowPrefix(b.key[:0], slot.id), id)
-	if r.length != len(o.buffers[id]) {
-		write(lengthRow)
-	}
-	writePages := func(from, to int) {
-		for p, end := o.pages(from, to); p < end; p++ {
-			b.key = binary.BigEndian.AppendUint32(b.key[:elementPrefix+lengthSub], uint32(p))
-			write(uint32(p))
-		}
-	}
-	writePages(r.from, r.to)
-	ks.touchedBits(t, func(at int, _ byte) { writePages(at, at+1) })
+	changed := b.edits.of(t.obj, id)
+	changed.add(r.from, r.to)
+	ks.touchedBits(t, func(at int, _ byte) { changed.add(at, at+1) })
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/evald/evald/engine/chunked"
+import (
+	"github.com/evald/evald/engine/chunked"
+	"github.com/evald/evald/engine/storeformat"
+)
 
 // object is a big collection. Each element has a sub-key: the field in a hash, the member in a set or
 // sorted set, the position in a list, a letter and an id in a stream. One codec serves durable rows,
@@ -151,6 +154,9 @@ func (t *objectTable) attach(v object, slot uint32, add bool) {
 func (db *DB) newObject(key []byte, v object) uint32 {
 	ks := db.ks
 	ks.addsTerms(v)
+	if o, ok := v.(*moduleObject); ok && o.header != nil && ks.RequireFormat(storeformat.V12) == nil {
+		o.shift = patchedShift
+	}
 	id := ks.objects.newID()
 	ks.record(touch{kind: touchObject, obj: ks.objects.nextFree(), id: id})
 	return ks.objects.add(id, home{uint8(db.id), Slot(key)}, uint8(db.id), v)

@@ -196,6 +196,8 @@ func (db *DB) setPin(key []byte, pinned bool) {
 	}
 	if e != nil {
 		db.account(e, 1)
+	}
+	if e != nil && entryKind(e).big() && db.hasObject(e) {
 		db.classifyObject(e)
 	}
 }

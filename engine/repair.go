@@ -20,7 +20,7 @@ import (
 // maxRepairRows bounds the rows of a Divergence. Each costs a lookup in the store, during which the loop serves nobody.
 const maxRepairRows = 250_000
 
-// A Divergence names the rows in which a keyspace may differ from a store. It is a RowWriter. It first takes the uncommitted rows, and
+// A Divergence names the rows in which a keyspace may differ from a store. It is a PatchWriter. It first takes the uncommitted rows, and
 // after Committed those that the store has and the keyspace lacks. The zero value is ready.
 type Divergence struct {
 	rows      map[string]struct{} // all but those of elements
@@ -72,6 +72,9 @@ func (d *Divergence) Set(key, value []byte) {
 		}
 	}
 }
+
+// Patch implements PatchWriter. A patched header names no object, and an object with patched rows is loaded again.
+func (d *Divergence) Patch(key, _ []byte) { d.Delete(key) }
 
 // headerObject returns the ID of the object in a header row's value, or 0.
 func headerObject(value []byte) uint64 {

@@ -6,7 +6,7 @@ import (
 )
 
 // This file defines the durable rows. The store holds the present state: one row per key, and one per
-// element of a big collection. Rows hold absolute values, so applying a row twice does no harm. All
+// element of a big collection. A commit sets, deletes or patches rows (patch.go). All
 // integers in row keys are big-endian. Layout, by the first byte of the row key:
 //
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
@@ -68,9 +68,10 @@ func (ks *Keyspace) Rows(prefix byte) RowSource { return ks.named[prefix] }
 
 type rowBuffers struct {
 	key, end, val []byte
-	written       stringRows
-	chunked       []uint32 // objects that this turn stores in chunks
-	tombstones    []uint32 // the object of each tombstone of this turn, and of each other row that pays for copies
+	written       rowSet
+	patchPass
+	chunked    []uint32 // objects that this turn stores in chunks
+	tombstones []uint32 // the object of each tombstone of this turn, and of each other row that pays for copies
 }
 
 // rowPrefix appends the prefix that all element rows of object id share.
@@ -125,20 +126,23 @@ func (ks *Keyspace) UnitExceeds(limit int) bool {
 		return false
 	}
 	var c rowCounter
-	ks.rowBuf.written.reset()
+	ks.beginPass(&c, ks.patches.wanted)
+	ks.rowBuf.dry = true
 	ts := &ks.turn.touches
 	for i := ks.unit.first; i < ts.Len(); i++ {
 		ks.encodeTouch(&c, ts.At(i))
 	}
+	ks.endPass(&c)
 	ks.markHeadersDirty()
 	ks.unit.bytes = c.bytes
 	return c.bytes > limit
 }
 
-// rowCounter is a RowWriter that only counts bytes.
+// rowCounter is a PatchWriter that only counts bytes.
 type rowCounter struct{ bytes int }
 
 func (c *rowCounter) Set(key, value []byte)       { c.bytes += len(key) + len(value) }
+func (c *rowCounter) Patch(key, patch []byte)     { c.bytes += len(key) + len(patch) }
 func (c *rowCounter) Delete(key []byte)           { c.bytes += len(key) }
 func (c *rowCounter) DeleteRange(from, to []byte) { c.bytes += len(from) + len(to) }
 
@@ -150,11 +154,14 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 	}
 	seq := ks.turn.seq
 	if w != nil && ks.TurnTouched() {
-		ks.rowBuf.written.reset()
-		ks.rowBuf.tombstones = ks.rowBuf.tombstones[:0]
+		b := &ks.rowBuf
+		ks.beginPass(w, true)
+		ks.patches.wanted = b.writer != nil
+		b.headers, b.entries = b.writer != nil, b.writer != nil && ks.patches.entries && !ks.turn.reordered
+		b.tombstones = b.tombstones[:0]
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
-		ks.encodePatches(w)
+		ks.endPass(w)
 		ks.encodeChunks(w)
 		ks.encodeLink(w)
 		ks.encodeOrigin(w)
@@ -163,8 +170,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		w.Set(stateRow, ks.stateValue())
 		ks.stamps.add(ks.nowUs, seq)
 	}
-	ks.turn.timed, ks.turn.prepared = false, nil
-	ks.patches.arena = ks.patches.arena[:0]
+	ks.turn.timed, ks.turn.reordered, ks.turn.prepared, ks.patches.entries = false, false, nil, false
 	ks.turn.touches.Truncate(0)
 	if ks.turn.arena = ks.turn.arena[:0]; cap(ks.turn.arena) > maxKeptArena {
 		ks.turn.arena = nil
@@ -228,6 +234,7 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 		case t.kind == touchObject:
 			ks.chooseChunks(t)
 		case t.kind == touchFlush:
+			b.headers = false // it removes their bases from the store
 			b.key = append(b.key[:0], rowHeader, t.db)
 			del(b.key)
 			if !t.had {
@@ -252,7 +259,9 @@ func (ks *Keyspace) encodeTouches(w RowWriter) {
 		}
 		if t := ts.At(i); t.kind >= touchWhole {
 			first = min(first, i)
-		} else if !t.encoded && !t.patched {
+		} else if t.kind == touchObject && ks.rowBuf.entries {
+			ks.firstEntryTouch(t)
+		} else if !t.encoded {
 			ks.encodeTouch(w, t)
 		}
 	}
@@ -281,17 +290,22 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 			*m &^= flagDirty
 			b.key = headerKey(b.key[:0], db.id, key)
 			b.val = ks.headerValue(b.val[:0], e)
-			w.Set(b.key, b.val)
+			ks.writeRow(w, t, b.headers, b.key, b.val)
 		}
 	case touchElement:
 		o := ks.objects.at(t.obj)
 		if o.v == nil || o.id != t.id || o.gone || o.rows == chunksDue {
 			return
 		}
-		var ok bool
+		ok, based := true, false
+		if b.entries {
+			if ok, based = ks.firstEntryTouch(t); !ok {
+				return
+			}
+		}
 		b.key = append(o.home.rowPrefix(b.key[:0], o.id), ks.span(t.name)...)
 		if b.val, ok = o.v.element(b.val[:0], ks.span(t.name)); ok {
-			w.Set(b.key, b.val)
+			ks.writeRow(w, t, based, b.key, b.val)
 			if o.rows == chunkRows && o.outgrown != 0 && o.v.length() > int(o.outgrown) {
 				b.tombstones = append(b.tombstones, t.obj)
 			}

@@ -209,7 +209,7 @@ func (x *Exporter) noteElements(c *objectCopy, o object, t *touch) {
 		add(be.AppendUint32(sub[:0], ks.touchedBuffer(t)), 0)
 		pages := func(from, to int) {
 			for p, end := m.pages(from, to); p < end; p++ {
-				add(be.AppendUint32(sub[:lengthSub], uint32(p)), m.header.pageSize())
+				add(be.AppendUint32(sub[:lengthSub], uint32(p)), 1<<m.shift)
 			}
 		}
 		pages(r.from, r.to)

@@ -137,7 +137,7 @@ func (db *DB) reuse(e entry, kind Kind, vlen int, expire int64) entry {
 	if db.ks.unit.undo && !entryHas(e, flagOwned) && len(entryValue(e)) > maxSavedBlock {
 		return db.replace(e, kind, vlen, expire)
 	}
-	e = db.change(e)
+	e = db.changeBlock(e, entryKind(e) == KindRaw && entryHas(e, flagGrown)) // such as a HyperLogLog; other values are replaced whole
 	if entryKind(e) == kindLongString {
 		db.ks.dropString(entryObject(e))
 	} else if entryKind(e) == kindHashTimed { // the place of its trailer depends on its length

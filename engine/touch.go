@@ -46,7 +46,7 @@ type touch struct {
 	expiry  bool   // entry of a big module value: only its expiry changes
 	encoded bool   // Prepare has dealt with its row
 	relaid  bool   // entry: only its layout changes, see repack.go
-	patched bool   // entry: see patch.go
+	based   bool   // entry, element: the previous value of its row follows its name, see patch.go
 	id      uint64 // object id; swap: id of the other database
 	name    span   // key, element or row name
 	prev    span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
@@ -58,12 +58,13 @@ type span struct{ from, to uint32 }
 
 // turn holds the changes since the last EncodeTurn.
 type turn struct {
-	seq      uint64 // number of the turn, by which the committer acknowledges it
-	touches  chunked.List[touch]
-	arena    []byte
-	bytes    int       // estimated size of its units' rows
-	prepared *prepared // rows of its last unit
-	timed    bool      // it must store its timestamp: see ShowTime
+	seq       uint64 // number of the turn, by which the committer acknowledges it
+	touches   chunked.List[touch]
+	arena     []byte
+	bytes     int       // estimated size of its units' rows
+	prepared  *prepared // rows of its last unit
+	reordered bool      // its touches are not in the order of their changes
+	timed     bool      // it must store its timestamp: see ShowTime
 }
 
 // unit is the running unit: one command, one MULTI or one script.
@@ -174,9 +175,6 @@ func (ks *Keyspace) End() Outcome {
 			ks.endShardUnit()
 		}
 		ks.finishTouches(u)
-		if len(ks.undo) >= minPatched && ks.patches.writer != nil {
-			ks.makePatches(u)
-		}
 	}
 	o.Apart = ks.UnitWasSuspended()
 	ks.endUndo()
@@ -203,7 +201,11 @@ func (ks *Keyspace) finishTouches(u *unit) {
 	for i := u.first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
 		switch t.kind {
-		case touchElement, touchBuffer: // there may be a million of them, and nothing is to be done
+		case touchElement: // there may be a million of them, and nothing is to be done
+		case touchPatch, touchBuffer:
+			if ks.patches.wanted {
+				ks.narrowRange(t)
+			}
 		case touchEntry, touchModified, touchAside:
 			ks.wrote(t.db, ks.span(t.name))
 			if u.undone {
@@ -446,6 +448,9 @@ func (ks *Keyspace) undoFrom(from int) span {
 func (ks *Keyspace) record(t touch) {
 	if !ks.unit.active {
 		panic("engine: mutation outside a unit")
+	}
+	if ks.unit.applied && !ks.unit.follows && t.kind <= touchModified {
+		panic("engine: a follower changes a key, which the leader's patches would then not match")
 	}
 	if len(ks.suspended) > 0 {
 		ks.checkWrite(&t)

@@ -19,7 +19,6 @@ type applier struct {
 	active     *writeBuffer
 	spare      *writeBuffer // changes places with active; nil during a flush
 	pool       pagePool
-	bases      []record  // in active, of the patches that gather has not got yet
 	flushing   int       // bytes of the buffer that is being flushed
 	carried    int       // bytes that arrived during the last flush
 	logged     int64     // bytes that the WAL has got since the last flush began
@@ -57,9 +56,8 @@ func (a *applier) reset() {
 }
 
 // gather adds the rows of a commit to the write buffer. It is slowed down while compactions are behind, and blocks while flushes are.
-// The term is 0 in a single server. logged is the commit's size in the WAL. If the batch has largeBatch bytes, the caller must not
-// change it again.
-func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
+// The term is 0 in a single server. If the batch has largeBatch bytes, the caller must not change it again.
+func (t *Tables) gather(batch []byte, number, term uint64) {
 	t.throttle(len(batch))
 	a := &t.applier
 	a.mu.Lock()
@@ -77,8 +75,8 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	if a.active.size >= a.capacity && a.capacity < a.limit && time.Since(a.began) < quickFill {
 		a.resize(2*a.active.size, 0)
 	}
-	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch+a.dropBases()
-	a.logged += int64(logged)
+	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch
+	a.logged += int64(len(batch))
 	a.trimPool()
 	a.measure()
 	t.countRows(len(batch))
@@ -200,7 +198,6 @@ func (t *Tables) applies() {
 		a.resize(a.capacity, t.compactor.live.Load())
 		w.stamp(number, a.term)
 		a.active, a.spare, a.flushing, a.logged = a.spare, nil, w.size, 0
-		a.keepBases()
 		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()
@@ -241,10 +238,9 @@ func (t *Tables) flushPatiently(w *writeBuffer, number uint64) (uint64, error) {
 				t.opts.Log.Warn("the disk has no room for a flush: the WAL keeps the rows", "needed_mb", a.needed.Load()>>20+1)
 			}
 			if changed = a.number > number; changed {
-				w.absorb(a.active)
+				t.must("buffer a commit", w.absorb(a.active))
 				w.stamp(a.number, a.term)
 				a.active.reset(0) // reuses no page
-				a.keepBases()
 				number, a.flushing, a.logged = a.number, w.size, 0
 				a.measure()
 			}

@@ -24,7 +24,6 @@ const (
 )
 
 const (
-	firstBatch = 64 << 10 // memory that a new batch takes for its rows
 	emptyBatch = batchrepr.HeaderLen
 
 	// memTableBytes is the size of Pebble's memtable, which gets only the rows that a start writes.

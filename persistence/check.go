@@ -48,6 +48,7 @@ func Check(o Options, ks *engine.Keyspace) (Report, error) {
 	if r.Commit, err = s.readNumber(s.db, commitRow); err != nil {
 		fault("%v", err)
 	}
+	s.pieces.mark, _ = s.Row(markRow) // CheckLevels merges patches; checkRows reports an error
 	levels, err := s.db.SSTables()
 	if err != nil {
 		return r, s.openError(err)
@@ -173,17 +174,19 @@ func (s *Store) overlay(b *pebble.Batch) error {
 	if err := s.eachCommit(found, s.baseIn(w), func(batch []byte, _ uint64) error { return w.add(batch, false) }); err != nil {
 		return err
 	}
-	return w.copyTo(b)
+	return w.copyTo(b, &s.pieces)
 }
 
 // copyTo writes the effect of the buffer to a batch.
-func (w *writeBuffer) copyTo(b *pebble.Batch) (err error) {
+func (w *writeBuffer) copyTo(b *pebble.Batch, p *pieces) (err error) {
 	for _, r := range w.ranges {
 		err = errors.Join(err, b.DeleteRange(r.from, r.to, nil))
 	}
 	rows, _ := w.sorted(nil, nil)
 	w.eachLive(rows, newCoverage(w.ranges), func(r record) {
-		if value, set := w.value(r); set {
+		if value, set := w.value(r); r.isEdit() {
+			err = errors.Join(err, b.Merge(r.key(), p.appendOperand(nil, value), nil))
+		} else if set {
 			err = errors.Join(err, b.Set(r.key(), value, nil))
 		} else {
 			err = errors.Join(err, b.Delete(r.key(), nil))

@@ -7,11 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
-
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/rowblock"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 // The commit path:
@@ -36,22 +33,19 @@ type queue struct {
 	work     sync.Cond // wakes the committer
 	room     sync.Cond // wakes a loop that waits in Batch
 	advanced sync.Cond // wakes the callers of Sync
-	growing  *pebble.Batch
-	spare    *pebble.Batch // nil while a commit is in flight
-	encoding bool          // the loop writes to growing: it is between Batch and Commit
-	last     uint64        // newest turn handed over
+	growing  *rowbatch.Builder
+	spare    *rowbatch.Builder // nil while a commit is in flight
+	encoding bool              // the loop writes to growing: it is between Batch and Commit
+	last     uint64            // newest turn handed over
 	closing  bool
 
 	inline struct { // the commit that CommitInline has begun
-		batch *pebble.Batch
+		batch *rowbatch.Builder
 		seq   uint64
 		write func() // Store.commitInline
 	}
 
-	rows       rows
 	late       lateQueue
-	deltas     deltas
-	logged     int       // size of the newest commit in the WAL
 	committing int       // bytes of the batch that is being committed
 	large      time.Time // when a batch was last larger than what batches keep in any case
 	durable    atomic.Uint64
@@ -63,7 +57,7 @@ type queue struct {
 
 func (s *Store) start() {
 	s.work.L, s.room.L, s.advanced.L, s.late.shorter.L = &s.mu, &s.mu, &s.mu, &s.late.mu
-	s.growing, s.spare = s.newBatch(), s.newBatch()
+	s.growing, s.spare = newBatch(), newBatch()
 	s.inline.write = s.commitInline
 	s.notify = func() {}
 	s.wal.slow = time.AfterFunc(time.Hour, func() { s.slowLog("write") })
@@ -85,45 +79,6 @@ func (s *Store) Notify(f func()) { s.notify = f }
 // Durable returns the newest turn that may be acknowledged, 0 for none. Turns become durable in order.
 func (s *Store) Durable() uint64 { return s.durable.Load() }
 
-// rows writes to the growing batch. The loop has it between Batch and Commit.
-type rows struct {
-	b            *pebble.Batch
-	applier      *applier
-	takesPatches bool
-}
-
-var _ engine.RowWriter = (*rows)(nil)
-
-func (r *rows) Set(key, value []byte) {
-	op := r.b.SetDeferred(len(key), len(value))
-	copy(op.Key, key)
-	copy(op.Value, value)
-	_ = op.Finish() // only indexed batches have errors
-}
-
-// WriteBlock adds rows that were encoded in advance. The block's memory usually becomes that of the batch.
-func (r *rows) WriteBlock(block rowblock.Block) {
-	data := block.AppendTo(r.b.Repr())
-	count := r.b.Count() + uint32(block.Count)
-	if batchrepr.SetCount(data, count); count >= lateRows {
-		r.b = new(pebble.Batch) // SetRepr reads every row of a batch that has a database. bufferLater keeps this one from being reused
-	}
-	_ = r.b.SetRepr(data) // it fails only for rows of an unknown kind
-}
-
-func (r *rows) Delete(key []byte) {
-	op := r.b.DeleteDeferred(len(key))
-	copy(op.Key, key)
-	_ = op.Finish()
-}
-
-func (r *rows) DeleteRange(from, to []byte) {
-	op := r.b.DeleteRangeDeferred(len(from), len(to))
-	copy(op.Key, from)
-	copy(op.Value, to)
-	_ = op.Finish()
-}
-
 // Batch returns the writer for the rows of the next turn. It blocks while the committer is too far behind.
 func (s *Store) Batch() engine.RowWriter {
 	s.mu.Lock()
@@ -138,9 +93,8 @@ func (s *Store) Batch() engine.RowWriter {
 		}
 	}
 	s.encoding = true
-	s.rows = rows{s.growing, &s.applier, s.takesPatches()}
-	s.mu.Unlock()
-	return &s.rows
+	defer s.mu.Unlock()
+	return s.growing
 }
 
 // AwaitRoom waits for at most limit until Batch would not block, and reports whether that is so.
@@ -183,7 +137,6 @@ func (s *Store) handOver(seq uint64) {
 	}
 	s.encoding = false
 	s.last = seq
-	s.growing = s.rows.b // WriteBlock replaces it
 	s.counters.turns.Add(1)
 	s.SetUnapplied(int64(s.committing+s.growing.Len()) + s.late.bytes.Load())
 }
@@ -225,14 +178,14 @@ func (s *Store) quick(maySync bool) bool {
 	if Policy(s.policy.Load()) == Always && !(maySync && s.wal.syncsWithin(inlineSync)) {
 		return false
 	}
-	return s.rows.b.Len() <= inlineBytes && s.wal.fits(s.rows.b.Len()) && !s.applier.full.Load() && !s.Throttles()
+	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load() && !s.Throttles()
 }
 
 // SyncTime returns how long the newest sync has taken. Any goroutine may call it.
 func (s *Store) SyncTime() time.Duration { return time.Duration(s.wal.took.Load()) }
 
 // takeBatch takes the rows of the turns up to seq for a commit. No other commit begins before giveBack. mu is held.
-func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
+func (s *Store) takeBatch() (b *rowbatch.Builder, seq uint64) {
 	b = s.growing
 	s.growing, s.spare, s.committing = s.spare, nil, b.Len()
 	s.counters.queued.Store(0)
@@ -240,13 +193,13 @@ func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 }
 
 // giveBack ends a commit: it hands the rows to the applier, and the batch becomes the spare.
-func (s *Store) giveBack(b *pebble.Batch, number uint64) {
+func (s *Store) giveBack(b *rowbatch.Builder, number uint64) {
 	queued, taken := false, false
 	if number > 0 {
 		queued, taken = s.bufferCommit(b, number)
 	}
 	if taken {
-		b = s.newBatch()
+		b = newBatch()
 	} else {
 		b = s.recycled(b)
 	}
@@ -264,12 +217,12 @@ func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 }
 
 // bufferCommit adds a commit to the write buffer, now or later. Its results are those of bufferLater.
-func (s *Store) bufferCommit(b *pebble.Batch, number uint64) (queued, taken bool) {
+func (s *Store) bufferCommit(b *rowbatch.Builder, number uint64) (queued, taken bool) {
 	if s.behind() {
 		defer reportWait(s.onHeld, time.Now())
 	}
 	if queued, taken = s.bufferLater(b, number); !queued {
-		s.gather(b.Repr(), s.logged, number, 0)
+		s.gather(b.Batch(), number, 0)
 	}
 	return queued, taken
 }
@@ -281,32 +234,20 @@ func (s *Store) settled(bytes int) {
 	s.disk.unapplied.Add(-min(int64(bytes), s.disk.unapplied.Load()))
 }
 
-// newBatch returns an empty batch. The write buffer may keep one of largeBatch bytes, so Reset must not reuse that.
-func (s *Store) newBatch() *pebble.Batch {
-	return s.db.NewBatch(pebble.WithInitialSizeBytes(firstBatch), pebble.WithMaxRetainedSizeBytes(largeBatch-1))
-}
+func newBatch() *rowbatch.Builder { return rowbatch.NewBuilder(0) }
 
 // recycled returns an empty batch. It keeps a large one only while large commits continue. No other commit is running.
-func (s *Store) recycled(b *pebble.Batch) *pebble.Batch {
+func (s *Store) recycled(b *rowbatch.Builder) *rowbatch.Builder {
 	switch keep := int(s.opts.Memory / 8); {
+	case b.Cap() >= largeBatch: // the write buffer may keep it
+		return newBatch()
 	case b.Len() > keep/2:
 		s.large = time.Now()
-	case cap(b.Repr()) > keep && time.Since(s.large) > time.Second:
-		s.deltas = deltas{}
-		return s.newBatch()
+	case b.Cap() > keep && time.Since(s.large) > time.Second:
+		return newBatch()
 	}
 	b.Reset()
 	return b
-}
-
-// walRecord returns what the WAL gets for a batch.
-func (s *Store) walRecord(b *pebble.Batch) []byte {
-	if b.Count() >= lateRows || s.late.bytes.Load() > 0 {
-		return b.Repr()
-	}
-	s.applier.mu.Lock()
-	defer s.applier.mu.Unlock()
-	return s.deltas.encode(b.Repr(), s.applier.active)
 }
 
 // commits is the committer.
@@ -324,7 +265,7 @@ func (s *Store) commits() {
 }
 
 // next waits for turns and takes them. ok is false when the store has failed, or is closing and has no more turns.
-func (s *Store) next() (b *pebble.Batch, seq uint64, ok bool) {
+func (s *Store) next() (b *rowbatch.Builder, seq uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.failed.Load() {
@@ -345,12 +286,11 @@ func (s *Store) next() (b *pebble.Batch, seq uint64, ok bool) {
 
 // commit appends b, the rows of the turns up to seq, to the WAL, and returns the number of its record. Turns without rows need no
 // record, and return 0: they are durable when the turns before them are.
-func (s *Store) commit(b *pebble.Batch, seq uint64) (number uint64) {
+func (s *Store) commit(b *rowbatch.Builder, seq uint64) (number uint64) {
 	began := time.Now()
 	if !b.Empty() {
-		record := s.walRecord(b)
-		number, s.logged = s.wal.append(s, record), len(record)
-		s.tap(number, b.Repr())
+		number = s.wal.append(s, b.Batch())
+		s.tap(number, b.Batch())
 		if Policy(s.policy.Load()) == Always {
 			s.wal.sync(s)
 		}
@@ -438,13 +378,13 @@ func (s *Store) seal() {
 		return
 	}
 	b, _ := s.takeBatch()
-	s.growing, s.rows.b, s.inline.batch, s.deltas = s.newBatch(), nil, nil, deltas{} // the old ones keep much memory
+	s.growing, s.inline.batch = newBatch(), nil // the old ones keep much memory
 	s.mu.Unlock()
-	w.sealed = w.append(s, b.Repr())
-	s.tap(w.sealed, b.Repr())
+	w.sealed = w.append(s, b.Batch())
+	s.tap(w.sealed, b.Batch())
 	w.Rest()
 	w.sync(s)
-	s.giveBack(s.newBatch(), w.sealed)
+	s.giveBack(newBatch(), w.sealed)
 }
 
 // finish commits and syncs the remaining turns, flushes them, and ends the store's goroutines.

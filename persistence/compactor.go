@@ -169,8 +169,7 @@ func (t *Tables) CompactSoon() {
 	t.applySoon()
 }
 
-// calibrate corrects the sample of a segment whose compaction has shown its real live size. A sample's weight assumes that its row
-// compresses like the rest of its table. Without the correction, rows that compress less would look like garbage for ever.
+// calibrate corrects the sample of a segment whose compaction has shown its real live size.
 func (t *Tables) calibrate(g *segment, before *survey, estimate int64) {
 	t.live.mu.Lock()
 	defer t.live.mu.Unlock()
@@ -182,14 +181,8 @@ func (t *Tables) calibrate(g *segment, before *survey, estimate int64) {
 	}
 	levels, _ := t.db.SSTables()
 	after := newSurvey(levels, before.newest, b, &t.live).segments[b.index(g.from)]
-	if after.last != nil || estimate == 0 {
-		return
-	}
-	samples := t.live.within(g.from, g.to)
-	for i := range samples {
-		if s := &samples[i]; s.flush <= before.flushes {
-			s.weight = int64(float64(s.weight) * float64(after.bytes) / float64(estimate))
-		}
+	if after.last == nil {
+		t.live.calibrate(g.from, g.to, before.flushes, estimate, after.bytes)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -133,9 +132,9 @@ func recordTurns(n int) []recordedTurn {
 	w, turns := enginetest.NewWorkload(ks, 1), []recordedTurn{{state: ks.Digest()}}
 	for range n {
 		w.Turn()
-		r := rows{b: new(pebble.Batch)}
-		ks.EncodeTurn(&r)
-		turns = append(turns, recordedTurn{r.b.Repr(), ks.Digest()})
+		b := newBatch()
+		ks.EncodeTurn(b)
+		turns = append(turns, recordedTurn{b.Batch(), ks.Digest()})
 	}
 	return turns
 }

@@ -45,7 +45,7 @@ func (t *Tables) flush(w *writeBuffer) error {
 	ranges := newCoverage(w.ranges).union()
 	var replaced []string // keys whose pieces go
 	for key := range p.of {
-		if w.find([]byte(key)) != nil || covers(ranges, []byte(key)) {
+		if r := w.find([]byte(key)); r != nil && !r.isEdit() || covers(ranges, []byte(key)) {
 			replaced = append(replaced, key)
 		}
 	}

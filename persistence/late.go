@@ -4,14 +4,14 @@ package persistence
 // write. So a goroutine buffers such a batch, and the commits after it queue up in order until it has caught up.
 //
 // Meanwhile the write buffer lacks committed rows. That is also so for a moment after every commit: readers of the tables wait for a
-// commit's number. But the buffer is then no base for deltas.
+// commit's number.
 
 import (
 	"bytes"
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 const (
@@ -21,7 +21,6 @@ const (
 
 type lateCommit struct {
 	batch  []byte
-	logged int
 	number uint64
 }
 
@@ -34,8 +33,8 @@ type lateQueue struct {
 }
 
 // bufferLater queues a commit if it is large, or if others are queued. taken says that b may not be used again.
-func (s *Store) bufferLater(b *pebble.Batch, number uint64) (queued, taken bool) {
-	q, c := &s.late, lateCommit{b.Repr(), s.logged, number}
+func (s *Store) bufferLater(b *rowbatch.Builder, number uint64) (queued, taken bool) {
+	q, c := &s.late, lateCommit{b.Batch(), number}
 	if taken = b.Count() >= lateRows; !taken && q.bytes.Load() == 0 {
 		return false, false
 	}
@@ -60,7 +59,7 @@ func (s *Store) bufferLater(b *pebble.Batch, number uint64) (queued, taken bool)
 // bufferQueued buffers commits until the queue is empty. c is the first.
 func (s *Store) bufferQueued(c lateCommit) {
 	for q := &s.late; ; {
-		s.gather(c.batch, c.logged, c.number, 0)
+		s.gather(c.batch, c.number, 0)
 		s.settled(len(c.batch))
 		q.mu.Lock()
 		q.bytes.Add(-int64(len(c.batch)))

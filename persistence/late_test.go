@@ -12,7 +12,7 @@ import (
 func TestCommitsPassALargeOne(t *testing.T) {
 	s := mustOpen(t, testOptions(t, vfs.NewMem()))
 	defer mustClose(t, s)
-	value := func(seq uint64) string { return fmt.Sprint(strings.Repeat("x", 2*minDelta), seq) }
+	value := func(seq uint64) string { return fmt.Sprint(strings.Repeat("x", 512), seq) }
 	s.applier.mu.Lock() // as a long gather does
 	for seq := uint64(1); seq <= 5; seq++ {
 		w := s.Batch()

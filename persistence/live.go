@@ -6,6 +6,9 @@ package persistence
 // live rows. Flushes and the first load pick a row every so many bytes, and the row then stands for those bytes. A flush that
 // overwrites or deletes a sampled row removes it from the sample. What the tables hold beyond the sample's sum is garbage.
 //
+// Edits count as garbage, because most replace bytes of a row. Those that fill an empty row do not. So they are sampled too, without a
+// weight, and get the bytes that the other samples do not explain after the next compaction.
+//
 // The estimate only decides when to compact. A wrong one can waste disk space or writes, but cannot lose data.
 
 import (
@@ -32,6 +35,7 @@ type sample struct {
 	hash    uint32 // rowHash of the whole key
 	size    int    // of the row's value
 	weight  int64  // bytes of tables that it stands for
+	pending int64  // the weight of an edit, until a compaction has merged it
 	flush   int64  // how many flushes preceded it
 }
 
@@ -59,6 +63,15 @@ func (s *sampler) add(at []byte, n int, key []byte, size int) {
 	}
 	prefix := func(b []byte) []byte { return bytes.Clone(b[:min(len(b), maxSampleKey)]) }
 	s.taken = append(s.taken, sample{at: prefix(at), key: prefix(key), keySize: len(key), hash: rowHash(key), size: size, weight: weight})
+}
+
+// addEdit is add for an operand of n bytes.
+func (s *sampler) addEdit(key []byte, n int) {
+	before := len(s.taken)
+	if s.add(key, n, key, n); len(s.taken) > before {
+		last := &s.taken[before]
+		last.weight, last.pending = 0, last.weight
+	}
 }
 
 // compress scales samples by a compression ratio. Above 1, the ratio would count the fixed cost of a small table as live data.
@@ -96,9 +109,40 @@ func weightOf(samples []sample) (sum int64) {
 	return sum
 }
 
+func pendingOf(samples []sample) (sum int64) {
+	for i := range samples {
+		sum += samples[i].pending
+	}
+	return sum
+}
+
+// calibrate corrects the samples from <= at < to of the first so many flushes, whose rows a compaction has merged into that many bytes.
+// estimate was their weight before. A weight assumes that its row compresses like the rest of its table. Without the correction, rows that
+// compress less would look like garbage for ever.
+func (l *liveRows) calibrate(from, to []byte, flushes, estimate, bytes int64) {
+	samples, pending := l.within(from, to), int64(0)
+	for i := range samples {
+		if samples[i].flush <= flushes {
+			pending += samples[i].pending
+		}
+	}
+	filled := min(max(bytes-estimate, 0), pending) // the bytes that edits have added
+	for i := range samples {
+		if s := &samples[i]; s.flush <= flushes {
+			s.weight = int64(float64(s.weight)*float64(bytes-filled)/float64(max(estimate, 1)) +
+				float64(s.pending)*float64(filled)/float64(max(pending, 1)))
+			s.pending = 0
+		}
+	}
+	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return s.weight+s.pending == 0 })
+}
+
 // remove drops the samples that the rows and the disjoint, ordered range deletes of a flushed buffer replace.
 func (l *liveRows) remove(w *writeBuffer, ranges []keyRange) {
-	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return w.findSample(&s) != nil || covers(ranges, s.key) })
+	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool {
+		r := w.findSample(&s)
+		return r != nil && !r.isEdit() || covers(ranges, s.key)
+	})
 }
 
 // add adds samples, and merges neighbours if there are too many.
@@ -114,18 +158,18 @@ func (l *liveRows) add(samples []sample) {
 	if len(l.samples) <= 2*wantedSamples {
 		return
 	}
-	enough, kept := weightOf(l.samples)/wantedSamples, l.samples[:1]
+	enough, kept := (weightOf(l.samples)+pendingOf(l.samples))/wantedSamples, l.samples[:1]
 	for _, s := range l.samples[1:] {
 		last := &kept[len(kept)-1]
-		sum := last.weight + s.weight
-		if last.weight > enough || s.weight > enough {
+		sum, pending := last.weight+s.weight, last.pending+s.pending
+		if last.weight+last.pending > enough || s.weight+s.pending > enough {
 			kept = append(kept, s)
 			continue
 		}
-		if rand.Int64N(sum+1) < s.weight {
+		if rand.Int64N(sum+1) < s.weight || sum == 0 && rand.IntN(2) == 0 {
 			*last = s
 		}
-		last.weight = sum
+		last.weight, last.pending = sum, pending
 	}
 	clear(l.samples[len(kept):])
 	l.samples = kept
@@ -158,7 +202,7 @@ func (t *Tables) shrinkage() (freed int64) {
 			s := &samples[i]
 			if r := a.active.findSample(s); covers(ranges, s.key) || r != nil && r.length() == valueDeleted {
 				freed += s.weight
-			} else if r != nil {
+			} else if r != nil && !r.isEdit() {
 				value, _ := a.active.value(r)
 				freed += int64(float64(s.weight) * float64(max(s.size-len(value), 0)) / float64(s.keySize+s.size))
 			}

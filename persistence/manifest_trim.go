@@ -95,7 +95,7 @@ func (t *Tables) padManifest() error {
 	out := t.newTableWriter(new(writeBuffer), nil)
 	out.bounds = nil
 	for i := range paddingTables {
-		out.put([]byte{paddingRow, byte(i)}, nil, false)
+		out.put(pebble.InternalKeyKindDelete, []byte{paddingRow, byte(i)}, nil)
 		out.end(nil)
 	}
 	out.sync()

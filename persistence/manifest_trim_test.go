@@ -15,7 +15,7 @@ import (
 func ingestTombstones(t *testing.T, s *Store, keys ...[]byte) {
 	out := s.newTableWriter(new(writeBuffer), nil)
 	for _, key := range keys {
-		out.put(key, nil, false)
+		out.put(pebble.InternalKeyKindDelete, key, nil)
 		out.end(nil)
 	}
 	out.sync()

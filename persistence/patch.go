@@ -1,119 +1,161 @@
 package persistence
 
-// Patches are deltas (delta.go) that the engine has computed. The batch and the WAL get only the patch, and the write buffer applies it, so
-// the row is neither copied nor compared again.
+// Patches in the store (package rowpatch). Nothing here reads a row from the disk:
 //
-// A patch is accepted only if the active write buffer has its base: the buffer has the row, and all earlier commits. A flush may take that
-// buffer before the patch arrives. It then leaves copies of the bases in the new one. The archive needs whole rows, so a store with a Tap
-// accepts no patch.
+//   - The write buffer applies an edit if it has the row. Otherwise it collects the row's edits.
+//   - A flush writes those as one of Pebble's merge operands: the store's mark, operandFlag, and the edits.
+//   - Compactions and readers merge the operands with the row below them, or with an empty one.
+//
+// An edit is applied exactly once, because a flush is atomic and stores the number of its newest commit. The engine writes a row whole
+// again after a few times its size in patches, which bounds the operands.
+//
+// A value in pieces is not rewritten by a compaction. Its edits follow its reference, and a reader applies them.
 
 import (
-	"encoding/binary"
-	"time"
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"unsafe"
 
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/evald/evald/engine/rowpatch"
 	"github.com/evald/evald/persistence/rowbatch"
 )
 
-// deltaHeader is the size of a delta's mark and checksum.
-const deltaHeader = 5
+// operandFlag follows the mark in an operand. A reference has the first byte of its number there, which is 0.
+const operandFlag = 0xff
 
-// takesPatches reports whether the write buffer has all turns before the one that begins. mu is held.
-func (s *Store) takesPatches() bool {
-	return s.opts.Tap == nil && s.spare != nil && s.growing.Empty() && s.late.bytes.Load() == 0
-}
-
-// AppendPatch implements the engine's patchWriter.
-func (*rows) AppendPatch(dst, base, value []byte) ([]byte, bool) {
-	return appendDelta(dst, base, value)
-}
-
-// AppendEdit implements the engine's patchWriter.
-func (*rows) AppendEdit(dst, value []byte, baseSize, head, tail int) []byte {
-	dst = appendDeltaPart(appendDeltaStart(dst, value, baseSize), nil, 0, head)
-	return appendDeltaPart(dst, value[head:len(value)-tail], baseSize-tail, tail)
-}
-
-// Patch implements the engine's patchWriter. The loop must not wait for the applier.
-func (r *rows) Patch(key, patch []byte) bool {
-	a := r.applier
-	if !r.takesPatches || !a.mu.TryLock() {
-		return false
-	}
-	defer a.mu.Unlock()
-	size, _ := binary.Uvarint(patch[deltaHeader:])
-	base := a.active.find(key) // the row exists, so no range delete covers its newest record
-	if base == nil || uint64(base.length()) != size {
-		return false
-	}
-	a.bases, a.active.awaitsPatches = append(a.bases, base), true
-	_ = r.b.Merge(key, patch, nil) // only indexed batches have errors
-	return true
-}
-
-// keepBases copies the bases of the pending patches into the active buffer, whose rows a flush has just taken. mu is held.
-func (a *applier) keepBases() {
-	for i, r := range a.bases {
-		a.active.reserve(1)
-		a.active.put(&batchRow{rowbatch.Set, r.key(), r.room()[:r.length()], rowHash(r.key())}, false)
-		a.bases[i], a.active.awaitsPatches = a.active.find(r.key()), true
-	}
-	a.began = time.Now()
-}
-
-// dropBases follows the commit that has the pending patches. It returns the size of their rows. mu is held.
-func (a *applier) dropBases() (size int) {
-	for _, r := range a.bases {
-		size += len(r.room())
-	}
-	clear(a.bases)
-	a.bases = a.bases[:0]
-	return size
-}
-
-// patch applies a row that is a patch.
+// patch applies an edit to a row, or adds it to the row's edits.
 func (w *writeBuffer) patch(row *batchRow) (err error) {
 	slot := *w.slot(row.key, row.hash)
-	if !w.awaitsPatches || slot == 0 { // the batches of other nodes have none
-		return errBadDelta
-	}
-	r := w.record(uint32(slot))
-	base, _ := w.value(r)
-	if patchInPlace(base, row.value[deltaHeader:]) {
-		r.setField(0, uint32(len(w.ranges)))
+	if slot == 0 {
+		w.put(row, false)
 		return nil
 	}
-	if w.patched, err = applyDelta(w.patched[:0], base, row.value); err == nil {
-		w.put(&batchRow{rowbatch.Set, row.key, w.patched, row.hash}, false)
+	r := w.record(uint32(slot))
+	if n := int(r.length()); r.isEdit() && r.length() < valueOutside && n+len(row.value) <= min(len(r.room()), maxPaged) {
+		r.setField(2, uint32(n+copy(r.room()[n:], row.value)))
+		return nil
 	}
-	return err
+	value, edited := w.editable(r), batchRow{kind: rowbatch.Patch, key: row.key, hash: row.hash}
+	if r.isEdit() {
+		edited.value = append(value, row.value...)
+	} else {
+		edited.kind = rowbatch.Set
+		if edited.value, err = rowpatch.Apply(value, row.value); err != nil {
+			return fmt.Errorf("row %.80q: %w", row.key, err)
+		}
+	}
+	switch n := len(edited.value); {
+	case r.length() == valueOutside: // it stays there, even if it has become short
+		o := w.outsideOf(r)
+		w.size += cap(edited.value) - cap(o.b)
+		o.b = edited.value
+	case r.length() < valueOutside && unsafe.SliceData(edited.value) == unsafe.SliceData(value):
+		r.setField(2, uint32(n))
+	default:
+		w.put(&edited, false)
+	}
+	return nil
 }
 
-// patchInPlace applies a delta without its header, if that moves no byte of base and keeps its length. Otherwise it changes nothing.
-func patchInPlace(base, delta []byte) bool {
-	var literals [maxCopies + 1]struct{ to, from, size int32 }
-	pos := 0
-	number := func() int {
-		if pos++; delta[pos-1] < 0x80 {
-			return int(delta[pos-1])
+// editable returns the value of a record, in memory that may be changed up to its capacity.
+func (w *writeBuffer) editable(r record) []byte {
+	switch n := r.length(); n {
+	case valueDeleted:
+		return nil
+	case valueOutside:
+		o := w.outsideOf(r)
+		if o.borrowed {
+			w.setOutside(w.outsideIndex(r), o.b, false)
 		}
-		v, n := binary.Uvarint(delta[pos-1:])
-		pos += n - 1
-		return int(v)
+		return o.b
+	default:
+		return r.room()[:n:min(len(r.room()), maxPaged)]
 	}
-	size, at, count := number(), 0, 0
-	for ; pos < len(delta); count++ {
-		n, l := number(), &literals[count]
-		l.to, l.from, l.size = int32(at), int32(pos), int32(n)
-		if pos += n; number() != at+n {
-			return false
+}
+
+func (p *pieces) appendOperand(dst, edit []byte) []byte {
+	return append(append(append(dst, p.mark...), operandFlag), edit...)
+}
+
+// cutOperand returns the edit of an operand, or false for any other value.
+func (p *pieces) cutOperand(value []byte) (edit []byte, ok bool) {
+	if n := len(p.mark); n > 0 && len(value) > n && value[n] == operandFlag && bytes.HasPrefix(value, p.mark) {
+		return value[n+1:], true
+	}
+	return nil, false
+}
+
+// merger returns what Pebble merges operands with. It has the name of Pebble's default, which every earlier format has recorded, and
+// without which Pebble would refuse those stores.
+func (p *pieces) merger() *pebble.Merger {
+	pool := new(sync.Pool)
+	pool.New = func() any { return &merge{pieces: p, pool: pool} }
+	return &pebble.Merger{Name: pebble.DefaultMerger.Name, Merge: func(_, value []byte) (pebble.ValueMerger, error) {
+		m := pool.Get().(*merge)
+		m.copies, m.parts = m.copies[:0], m.parts[:0]
+		return m, m.MergeOlder(value)
+	}}
+}
+
+// A merge has the versions of one row.
+type merge struct {
+	pieces       *pieces
+	pool         *sync.Pool
+	copies       []byte
+	parts        [][2]int // of copies, the newest first
+	edit, result []byte
+}
+
+func (m *merge) keep(value []byte) [2]int {
+	m.copies = append(m.copies, value...)
+	return [2]int{len(m.copies) - len(value), len(m.copies)}
+}
+
+// MergeOlder implements pebble.ValueMerger.
+func (m *merge) MergeOlder(value []byte) error {
+	m.parts = append(m.parts, m.keep(value))
+	return nil
+}
+
+// MergeNewer implements pebble.ValueMerger.
+func (m *merge) MergeNewer(value []byte) error {
+	m.parts = slices.Insert(m.parts, 0, m.keep(value))
+	return nil
+}
+
+// Finish implements pebble.ValueMerger. includesBase says that nothing older exists, so the oldest part is the row or edits an empty one.
+func (m *merge) Finish(includesBase bool) (_ []byte, _ io.Closer, err error) {
+	m.edit, m.result = m.edit[:0], m.result[:0]
+	for i, part := range slices.Backward(m.parts) {
+		value := m.copies[part[0]:part[1]]
+		if edit, ok := m.pieces.cutOperand(value); ok {
+			m.edit = append(m.edit, edit...)
+		} else if i == len(m.parts)-1 && includesBase {
+			m.result = append(m.result, value...)
+		} else {
+			return nil, nil, rowpatch.ErrMismatch
 		}
-		at += n + number()
 	}
-	if at != size || size != len(base) {
-		return false
+	switch {
+	case !includesBase:
+		m.result = m.pieces.appendOperand(m.result, m.edit)
+	case m.pieces.isReference(m.result):
+		m.result = append(m.result, m.edit...)
+	default:
+		if m.result, err = rowpatch.Apply(m.result, m.edit); err != nil {
+			return nil, nil, err
+		}
 	}
-	for _, l := range literals[:count] {
-		copy(base[l.to:], delta[l.from:][:l.size])
-	}
-	return true
+	return m.result, m, nil
+}
+
+// Close ends the use of the result.
+func (m *merge) Close() error {
+	m.pool.Put(m)
+	return nil
 }

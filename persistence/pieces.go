@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/evald/evald/engine/rowpatch"
 )
 
 // Large values are stored in pieces. Pebble keeps a row in one block, and a compaction holds a block of every input table in memory,
@@ -18,7 +20,8 @@ import (
 // Pebble gets the pieces and their references in one flush. In a store of format 4 to 6, a crash may have left pieces without a
 // reference, which the next start removes.
 //
-// A reference is the mark, the number u64 and the size u64. The mark is random, so that no value of a client can look like one.
+// A reference is the mark, the number u64 and the size u64, and may be followed by edits of the value (patch.go).
+// The mark is random, so that no value of a client can look like one.
 
 const pieceRow = '~'
 
@@ -35,7 +38,7 @@ type pieces struct {
 func pieceKey(number uint64) []byte { return binary.BigEndian.AppendUint64([]byte{pieceRow}, number) }
 
 func (p *pieces) isReference(value []byte) bool {
-	return len(value) == len(p.mark)+16 && p.mark != nil && bytes.HasPrefix(value, p.mark)
+	return len(value) >= len(p.mark)+16 && p.mark != nil && value[len(p.mark)] != operandFlag && bytes.HasPrefix(value, p.mark)
 }
 
 // number returns the number in a reference.
@@ -126,6 +129,9 @@ func (t *Tables) whole(rows pebble.Reader, value []byte) ([]byte, error) {
 	}
 	if uint64(len(all)) != size {
 		return nil, t.damaged(fmt.Errorf("a value of %d bytes is truncated to %d", size, len(all)))
+	}
+	if all, err = rowpatch.Apply(all, value[len(p.mark)+16:]); err != nil {
+		return nil, t.damaged(err)
 	}
 	return all, nil
 }

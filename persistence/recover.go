@@ -184,7 +184,7 @@ func (s *Store) replay(found logContents) error {
 	}
 	err := s.eachCommit(found, s.baseIn(w), func(batch []byte, number uint64) error {
 		s.tap(number, batch)
-		// The rows normally fit, as they did in the two buffers before the crash. After a flush, deltas need slow lookups.
+		// The rows normally fit, as they did in the two buffers before the crash.
 		if err := w.add(batch, false); err != nil || int64(w.size) < 2*s.opts.MemTableSize || !fits {
 			return err
 		}
@@ -200,7 +200,7 @@ func (s *Store) replay(found logContents) error {
 	s.diskFull()
 	s.applier.measure()
 	s.unflushed = replayed{s.db.NewIndexedBatch(), found.newest}
-	return w.copyTo(s.unflushed.rows)
+	return w.copyTo(s.unflushed.rows, &s.pieces)
 }
 
 // baseIn returns the lookup of a delta's base for commits that are being added to w. No range delete covers a base.

@@ -9,13 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine/rowblock"
+	"github.com/evald/evald/persistence/rowbatch"
 )
 
 // A block is in Pebble's format, and keeps its place among the other rows of a batch, whether or not they fit into its margin.
 func TestBlockJoinsABatch(t *testing.T) {
 	for _, before := range []int{0, 10, 1 << 20} {
 		s := mustOpen(t, testOptions(t, vfs.NewMem()))
-		w, want := s.Batch().(*rows), map[string]string{"first": strings.Repeat("x", before), "last": "after"}
+		w, want := s.Batch().(*rowbatch.Builder), map[string]string{"first": strings.Repeat("x", before), "last": "after"}
 		var b rowblock.Builder
 		if before > 0 {
 			w.Set([]byte("first"), []byte(want["first"]))

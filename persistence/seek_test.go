@@ -48,10 +48,10 @@ func (l *deposedLeader) turn(change func(), w engine.RowWriter) {
 
 // commit gives a turn tables of its own, so that its deletions are tombstones above the rows of earlier turns.
 func (l *deposedLeader) commit(change func()) {
-	var b batchWriter
-	l.turn(change, &b)
+	b := newBatch()
+	l.turn(change, b)
 	index, _ := l.tables.Applied()
-	l.tables.Apply(index+1, 1, b.Repr())
+	l.tables.Apply(index+1, 1, b.Batch())
 	if !l.tables.Persist(index + 1) {
 		l.t.Fatal("the tables were not flushed")
 	}

@@ -35,19 +35,6 @@ func TestPebbleFormat(t *testing.T) {
 	}
 }
 
-func TestDeltaChecksItsResult(t *testing.T) {
-	base := randomBytes(rand.New(rand.NewPCG(1, 2)), 1000)
-	value := append(bytes.Clone(base), "more"...)
-	delta, _ := appendDelta(nil, base, value)
-	if got, err := applyDelta(nil, base, delta[5:]); err != nil || !bytes.Equal(got, value) {
-		t.Errorf("a delta of store format 7, without a checksum: %v", err)
-	}
-	base[500]++
-	if _, err := applyDelta(nil, base, delta); err != errBadDelta {
-		t.Errorf("another base of the same length: %v, want %v", err, errBadDelta)
-	}
-}
-
 // filesBytes returns the size of the store's files whose names contain part.
 func filesBytes(fs vfs.FS, part string) (n int64) {
 	names, _ := fs.List("d/store")
@@ -361,10 +348,10 @@ func TestAbsorbKeepsTheOrder(t *testing.T) {
 			}
 			_, _ = whole.add(b.Repr(), false), halves[i/20].add(b.Repr(), false)
 		}
-		halves[0].absorb(halves[1])
+		_ = halves[0].absorb(halves[1]) // only a patch can fail
 		halves[1].reset(1 << 30)
 		got, want := new(pebble.Batch), new(pebble.Batch)
-		if err := errors.Join(halves[0].copyTo(got), whole.copyTo(want)); err != nil || !bytes.Equal(got.Repr(), want.Repr()) {
+		if err := errors.Join(halves[0].copyTo(got, nil), whole.copyTo(want, nil)); err != nil || !bytes.Equal(got.Repr(), want.Repr()) {
 			t.Fatalf("seed %d: two buffers give other rows than one; error %v", seed, err)
 		}
 	}

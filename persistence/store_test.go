@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/persistence/rowbatch"
 	"github.com/evald/evald/tests/testutil/crashfs"
 	"github.com/evald/evald/tests/testutil/enginetest"
 	"github.com/evald/evald/tests/testutil/testtier"
@@ -474,7 +475,7 @@ func TestRest(t *testing.T) {
 		if err := s.Sync(); err != nil {
 			t.Fatal(err)
 		}
-		old := []*pebble.Batch{s.growing, s.spare}
+		old := []*rowbatch.Builder{s.growing, s.spare}
 		for i := range 4 {
 			s.tick(i)
 			s.rest()

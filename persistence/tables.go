@@ -89,7 +89,7 @@ func (t *Tables) Apply(index, term uint64, batch []byte) {
 	if len(batch) > 0 && len(batch) < emptyBatch {
 		t.must("apply an entry", pebble.ErrInvalidBatch)
 	}
-	t.gather(batch, len(batch), index, term)
+	t.gather(batch, index, term)
 }
 
 // Row returns a row as of the last flush, or nil if there is none.
@@ -379,7 +379,7 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 	t.cache = pebble.NewCache(t.opts.Memory / 20) // only a start and compactions read blocks, each once
 	const never = 1 << 30
 	o := &pebble.Options{
-		FS: watched, Lock: t.lock, Comparer: comparer, Cache: t.cache, ReadOnly: readOnly,
+		FS: watched, Lock: t.lock, Comparer: comparer, Merger: t.pieces.merger(), Cache: t.cache, ReadOnly: readOnly,
 		FormatMajorVersion: pebbleFormat,
 		Logger:             logger{t},
 		EventListener:      t.listener(),

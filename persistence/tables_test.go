@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -28,22 +27,15 @@ func mustOpenTables(t *testing.T, o Options) *Tables {
 	return tables
 }
 
-// batchWriter is a turn's rows as an entry has them.
-type batchWriter struct{ pebble.Batch }
-
-func (b *batchWriter) Set(key, value []byte)       { _ = b.Batch.Set(key, value, nil) }
-func (b *batchWriter) Delete(key []byte)           { _ = b.Batch.Delete(key, nil) }
-func (b *batchWriter) DeleteRange(from, to []byte) { _ = b.Batch.DeleteRange(from, to, nil) }
-
 // entries applies n turns as entries, and an empty one after each.
 func entries(t *Tables, w *enginetest.Workload, n int) {
 	index, _ := t.Applied()
 	for range n {
 		w.Turn()
-		var b batchWriter
+		b := newBatch()
 		if w.KS.TurnTouched() {
-			w.KS.EncodeTurn(&b)
-			t.Apply(index+1, 3, b.Repr())
+			w.KS.EncodeTurn(b)
+			t.Apply(index+1, 3, b.Batch())
 		} else {
 			w.KS.EncodeTurn(nil)
 			t.Apply(index+1, 3, nil)
@@ -84,9 +76,9 @@ func TestFromServerToClusterAndBack(t *testing.T) {
 	if index, term := tables.Applied(); index != newest || term != 0 {
 		t.Errorf("entry %d of term %d, and the newest commit was %d", index, term, newest)
 	}
-	var members batchWriter
+	members := newBatch()
 	members.Set([]byte(MembersRow), []byte("all of them"))
-	tables.Apply(newest+1, 1, members.Repr())
+	tables.Apply(newest+1, 1, members.Batch())
 	entries(tables, w, 50)
 	if digest, index := digestOf(t, tables); digest != ks.Digest() || index != newest+101 {
 		t.Errorf("entry %d, digests equal: %v", index, digest == ks.Digest())

@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -42,8 +43,9 @@ type tableWriter struct {
 	size, filled int64 // bytes of the rows in table, and at how many it ends
 	firstSample  int   // of table
 
-	pacer  *pacer
-	buffer *bufio.Writer // of each table in turn
+	operand []byte
+	pacer   *pacer
+	buffer  *bufio.Writer // of each table in turn
 }
 
 func (t *Tables) newTableWriter(w *writeBuffer, ranges []keyRange) *tableWriter {
@@ -56,18 +58,27 @@ func (w *tableWriter) write(from *writeBuffer, rows []rowHead) (large []record) 
 	p := &w.t.pieces
 	from.eachLive(rows, newCoverage(from.ranges), func(r record) {
 		value, set := from.value(r)
+		if r.isEdit() {
+			w.operand = p.appendOperand(w.operand[:0], value)
+			w.put(pebble.InternalKeyKindMerge, r.key(), w.operand)
+			w.addEdit(r.key(), len(w.operand))
+			return
+		}
+		if !set {
+			w.put(pebble.InternalKeyKindDelete, r.key(), nil)
+			return
+		}
 		if len(value) >= w.t.opts.LargeBytes && r.key()[0] != '!' {
 			large = append(large, r)
 			value = p.reference(p.last+uint64(len(large)), len(value))
 		}
-		if w.put(r.key(), value, set); set {
-			w.add(r.key(), len(value), r.key(), len(value))
-		}
+		w.put(pebble.InternalKeyKindSet, r.key(), value)
+		w.add(r.key(), len(value), r.key(), len(value))
 	})
 	for i, r := range large {
 		value, _ := from.value(r)
 		w.t.eachPiece(p.last+uint64(i+1), r.key(), value, func(key, piece []byte) {
-			w.put(key, piece, true)
+			w.put(pebble.InternalKeyKindSet, key, piece)
 			w.add(key, len(piece), r.key(), len(value))
 		})
 	}
@@ -79,7 +90,7 @@ func (w *tableWriter) write(from *writeBuffer, rows []rowHead) (large []record) 
 	return large
 }
 
-func (w *tableWriter) put(key, value []byte, set bool) {
+func (w *tableWriter) put(kind pebble.InternalKeyKind, key, value []byte) {
 	w.pacer.did(rowWork + len(key) + len(value))
 	for len(w.bounds) > 0 && bytes.Compare(w.bounds[0], key) <= 0 {
 		w.passBoundary()
@@ -90,8 +101,10 @@ func (w *tableWriter) put(key, value []byte, set bool) {
 	w.begin()
 	switch w.size += int64(len(key) + len(value) + rowOverhead); {
 	case w.err != nil:
-	case set:
+	case kind == pebble.InternalKeyKindSet:
 		w.err = w.table.Set(key, value)
+	case kind == pebble.InternalKeyKindMerge:
+		w.err = w.table.Merge(key, value)
 	default:
 		w.err = w.table.Delete(key)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/evald/evald/engine/rowpatch"
 	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/persistence/rowbatch"
 )
@@ -23,13 +24,15 @@ const (
 
 	// indexBytes is what a row costs besides its record: its share of the index, and of the sort.
 	indexBytes = 48
+	// minEditRoom takes a few more edits of a row.
+	minEditRoom = 16
 	// largeBatch is a size that only one unit alone reaches. The long values of such a batch are never copied.
 	largeBatch = 24 << 20
 )
 
 // A record is a row in a page, and the rest of that page. Four u32 precede the key and the room for the value:
 //
-//	ranges    how many range deletes preceded the row
+//	ranges    how many range deletes preceded the row; and flagEdit if the value is an edit of the row in the tables, see patch.go
 //	key       length
 //	value     length, or valueDeleted, or valueOutside: then the room holds an index into writeBuffer.outside
 //	room      length
@@ -37,13 +40,15 @@ type record []byte
 
 const (
 	recordHeader = 16
+	flagEdit     = 1 << 31
 	valueDeleted = math.MaxUint32
 	valueOutside = math.MaxUint32 - 1
 )
 
 func (r record) field(i int) uint32       { return binary.LittleEndian.Uint32(r[4*i:]) }
 func (r record) setField(i int, v uint32) { binary.LittleEndian.PutUint32(r[4*i:], v) }
-func (r record) ranges() int              { return int(r.field(0)) }
+func (r record) ranges() int              { return int(r.field(0) &^ flagEdit) }
+func (r record) isEdit() bool             { return r.field(0)&flagEdit != 0 }
 func (r record) key() []byte              { return r[recordHeader:][:r.field(1)] }
 func (r record) length() uint32           { return r.field(2) }
 func (r record) room() []byte             { return r[recordHeader+int(r.field(1)):][:r.field(3)] }
@@ -65,12 +70,10 @@ type writeBuffer struct {
 	size    int // bytes of memory
 	pool    *pagePool
 
-	awaitsPatches bool   // see patch.go
-	patched       []byte // scratch
+	edits []byte // scratch: the keys and edits of a group of pages
 
 	// Range deletes are resolved by the flush. A row is dead if a range covers it whose index is at least its record's count.
-	ranges    []keyRange
-	lastRange [256]int // by the first byte of a key: len(ranges) after the newest range that may cover it
+	ranges []keyRange
 }
 
 // pagePool keeps the pages of flushed buffers.
@@ -132,13 +135,26 @@ type batchRow struct {
 // add takes the rows of a batch. With borrow, the caller never changes the batch again.
 func (w *writeBuffer) add(batch []byte, borrow bool) error {
 	var group [16]batchRow
-	for rows := rowbatch.Read(batch); rows.Len() > 0; {
+	var patch rowpatch.Reader
+	for rows := rowbatch.Read(batch); rows.Len() > 0 || patch.More(); {
 		n := 0
-		for ; n < len(group) && rows.Len() > 0; n++ {
-			if !rows.Next() {
+		for w.edits = w.edits[:0]; n < len(group) && (rows.Len() > 0 || patch.More()); {
+			if patch.More() {
+				if key, edit, ok := patch.NextEdit(&w.edits); ok {
+					group[n] = batchRow{rowbatch.Patch, key, edit, rowHash(key)}
+					n++
+				}
+			} else if !rows.Next() {
 				return rows.Err
+			} else if rows.Kind == rowbatch.Patch {
+				patch = rowpatch.Read(rows.Key, rows.Value)
+			} else {
+				group[n] = batchRow{rows.Kind, rows.Key, rows.Value, rowHash(rows.Key)}
+				n++
 			}
-			group[n] = batchRow{rows.Kind, rows.Key, rows.Value, rowHash(rows.Key)}
+			if patch.Err != nil {
+				return patch.Err
+			}
 		}
 		w.reserve(n)
 		w.prefetch(group[:n])
@@ -148,7 +164,7 @@ func (w *writeBuffer) add(batch []byte, borrow bool) error {
 				w.put(r, borrow)
 			case rowbatch.DeleteRange:
 				w.deleteRange(r.key, r.value)
-			case rowbatch.Delta:
+			case rowbatch.Patch:
 				if err := w.patch(r); err != nil {
 					return err
 				}
@@ -188,16 +204,21 @@ func (w *writeBuffer) put(row *batchRow, borrow bool) {
 		w.rows++
 		w.size += indexBytes
 	} else if r = w.record(uint32(*s)); r.length() == valueOutside {
-		outside = int(binary.LittleEndian.Uint32(r.room()))
+		outside = w.outsideIndex(r)
 	}
 	if r == nil || len(r.room()) < need {
-		if r != nil {
-			need += need / 4 // a value that has grown will probably grow again
+		switch { // a value that has grown will probably grow again
+		case row.kind == rowbatch.Patch:
+			need = min(2*need+minEditRoom, max(need, maxPaged))
+		case r != nil:
+			need += need / 4
 		}
 		ref := w.allocate(row.key, need)
 		*s, r = uint64(row.hash)<<32|uint64(ref), w.record(ref)
 	}
-	r.setField(0, uint32(len(w.ranges)))
+	if r.setField(0, uint32(len(w.ranges))); row.kind == rowbatch.Patch {
+		r.setField(0, r.field(0)|flagEdit)
+	}
 	if len(row.value) > maxPaged {
 		r.setField(2, valueOutside)
 		binary.LittleEndian.PutUint32(r.room(), uint32(w.setOutside(outside, row.value, borrow)))
@@ -212,6 +233,9 @@ func (w *writeBuffer) put(row *batchRow, borrow bool) {
 		r.setField(2, valueDeleted)
 	}
 }
+
+func (w *writeBuffer) outsideIndex(r record) int        { return int(binary.LittleEndian.Uint32(r.room())) }
+func (w *writeBuffer) outsideOf(r record) *outsideValue { return &w.outside[w.outsideIndex(r)] }
 
 // setOutside stores a long value at index i, or at a new one if i is negative, and returns the index.
 func (w *writeBuffer) setOutside(i int, value []byte, borrow bool) int {
@@ -263,25 +287,15 @@ func (w *writeBuffer) deleteRange(from, to []byte) {
 	both := append(append(make([]byte, 0, len(from)+len(to)), from...), to...)
 	w.ranges = append(w.ranges, keyRange{both[:len(from):len(from)], both[len(from):]})
 	w.size += len(both) + 2*indexBytes
-	for c := int(firstByte(from)); c <= int(firstByte(to)); c++ {
-		w.lastRange[c] = len(w.ranges)
-	}
 }
 
-func firstByte(key []byte) byte {
-	if len(key) == 0 {
-		return 0
-	}
-	return key[0]
-}
-
-// value returns the value of a record, and false if the row is deleted.
+// value returns the value or the edit of a record, and false if the row is deleted.
 func (w *writeBuffer) value(r record) ([]byte, bool) {
 	switch n := r.length(); n {
 	case valueDeleted:
 		return nil, false
 	case valueOutside:
-		return w.outside[binary.LittleEndian.Uint32(r.room())].b, true
+		return w.outsideOf(r).b, true
 	default:
 		return r.room()[:n], true
 	}
@@ -296,15 +310,6 @@ func (w *writeBuffer) find(key []byte) record {
 		return w.record(uint32(*s))
 	}
 	return nil
-}
-
-// current returns a row's value if the buffer has it and no range delete may have removed it since.
-func (w *writeBuffer) current(key []byte) ([]byte, bool) {
-	r := w.find(key)
-	if r == nil || r.ranges() < w.lastRange[firstByte(key)] {
-		return nil, false
-	}
-	return w.value(r)
 }
 
 // rowsIn estimates how many rows like the present ones fit into so many bytes. A rotation of the WAL flushes a buffer that is not full.
@@ -325,7 +330,7 @@ func (w *writeBuffer) reset(keep int) {
 }
 
 // absorb adds the rows and range deletes of a buffer that holds later commits. That buffer must be reset afterwards.
-func (w *writeBuffer) absorb(later *writeBuffer) {
+func (w *writeBuffer) absorb(later *writeBuffer) error {
 	before := len(w.ranges)
 	for _, r := range later.ranges {
 		w.deleteRange(r.from, r.to)
@@ -339,8 +344,13 @@ func (w *writeBuffer) absorb(later *writeBuffer) {
 		if value, set := later.value(r); set {
 			row.kind, row.value = rowbatch.Set, value
 		}
-		w.reserve(1)
-		w.put(&row, true)
-		w.find(row.key).setField(0, uint32(before+r.ranges()))
+		if w.reserve(1); !r.isEdit() {
+			w.put(&row, true)
+		} else if row.kind = rowbatch.Patch; w.patch(&row) != nil {
+			return rowpatch.ErrMismatch
+		}
+		added := w.find(row.key)
+		added.setField(0, added.field(0)&flagEdit|uint32(before+r.ranges()))
 	}
+	return nil
 }

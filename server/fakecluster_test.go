@@ -329,6 +329,11 @@ func (b *fakeBatch) Set(key, value []byte) {
 	b.add(func(w engine.RowWriter) { w.Set(key, value) })
 }
 
+func (b *fakeBatch) Patch(key, patch []byte) {
+	key, patch = bytes.Clone(key), bytes.Clone(patch)
+	b.add(func(w engine.RowWriter) { w.(engine.PatchWriter).Patch(key, patch) })
+}
+
 func (b *fakeBatch) Delete(key []byte) {
 	key = bytes.Clone(key)
 	b.add(func(w engine.RowWriter) { w.Delete(key) })

@@ -29,5 +29,6 @@ func CheckLog(dir string, id, applied uint64) (entries int, err error) {
 type noRows struct{}
 
 func (noRows) Set(key, value []byte)       {}
+func (noRows) Patch(key, patch []byte)     {}
 func (noRows) Delete(key []byte)           {}
 func (noRows) DeleteRange(from, to []byte) {}

@@ -298,7 +298,7 @@ func (c *core) note(rd *raft.Ready) {
 		c.state = s.RaftState
 		if c.state != raft.StateLeader {
 			if c.lead.term != 0 && c.large.left() { // the rest of that batch will never be proposed
-				c.lead.lost, c.lead.tail = true, c.large.data[entryHead+c.large.at:]
+				c.lead.lost, c.lead.tail = true, c.large.Batch()[c.large.at:]
 			}
 			c.first, c.reads.lease, c.large = 0, 0, large{}
 			c.change.end(c, errLost)

@@ -134,7 +134,7 @@ func (t directoryTables) Apply(index, term uint64, rows, members []byte) {
 		var b batch
 		b.reset()
 		b.Set([]byte(persistence.MembersRow), members)
-		rows = b.rows()
+		rows = b.Batch()
 	}
 	t.Tables.Apply(index, term, rows)
 }

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/evald/evald/engine/rowblock"
 	"github.com/evald/evald/engine/storeformat"
 	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/persistence/rowbatch"
@@ -55,8 +53,7 @@ var errNewer = errors.New("it was written by a newer version of evald; upgrade t
 
 // batch gathers the rows of turns. It is the data of the entry that will carry them.
 type batch struct {
-	data    []byte
-	count   uint32
+	*rowbatch.Builder
 	version byte   // of its entries
 	turn    uint64 // the newest whose rows are in it
 	clock   uint64
@@ -64,60 +61,32 @@ type batch struct {
 }
 
 func (b *batch) reset() {
-	if cap(b.data) > 2*maxEntry {
-		b.data = nil
+	if b.Builder == nil || b.Cap() > 2*maxEntry {
+		b.Builder = rowbatch.NewBuilder(entryHead)
 	}
-	b.data, b.count = append(b.data[:0], make([]byte, entryHead+batchHead)...), 0
+	b.Reset()
 	b.version = entryVersion
 }
 
-func (b *batch) empty() bool { return b.count == 0 }
-
-// Set, Delete and DeleteRange make batch an engine.RowWriter.
+// Set also notes a change of the store format.
 func (b *batch) Set(key, value []byte) {
 	if string(key) == storeformat.Row && value[0] >= firstRaising {
 		b.version = value[0]
 	}
-	b.row(rowbatch.Set, key)
-	b.data = bigcopy.Append(binary.AppendUvarint(b.data, uint64(len(value))), value)
-}
-
-// WriteBlock adds rows that were encoded in advance.
-func (b *batch) WriteBlock(block rowblock.Block) {
-	b.data, b.count = block.AppendTo(b.data), b.count+uint32(block.Count)
-}
-
-func (b *batch) Delete(key []byte) { b.row(rowbatch.Delete, key) }
-
-func (b *batch) DeleteRange(from, to []byte) {
-	b.row(rowbatch.DeleteRange, from)
-	b.data = append(binary.AppendUvarint(b.data, uint64(len(to))), to...)
-}
-
-func (b *batch) row(kind pebble.InternalKeyKind, key []byte) {
-	b.count++
-	b.data = append(bigcopy.Grow(b.data, len(key)+2*binary.MaxVarintLen64), byte(kind))
-	b.data = append(binary.AppendUvarint(b.data, uint64(len(key))), key...)
-}
-
-// rows returns the rows as a batch of Pebble's. They are valid until the next call of a method.
-func (b *batch) rows() []byte {
-	binary.LittleEndian.PutUint32(b.data[entryHead+8:], b.count)
-	return b.data[entryHead:]
+	b.Builder.Set(key, value)
 }
 
 // parts reports whether the batch takes several entries.
-func (b *batch) parts() bool { return len(b.data)-entryHead > cmp.Or(b.size, maxEntry) }
+func (b *batch) parts() bool { return b.Len() > cmp.Or(b.size, maxEntry) }
 
 // entry returns the data of the entry that carries the rows from offset at on, and the offset of the next one, or 0 if this is
 // the last. The first offset is 0. The data is valid until the next call of a method. What stood before at may be overwritten.
 func (b *batch) entry(origin uint64, at int) (data []byte, next int) {
-	rows, kind := b.rows(), byte(kindRows)
-	end := len(rows)
+	end, kind := b.Len(), byte(kindRows)
 	if size := cmp.Or(b.size, maxEntry); end-at > size {
 		end, next, kind = at+size, at+size, kindPart
 	}
-	data = b.data[at : entryHead+end]
+	data = b.WithMargin()[at : entryHead+end]
 	b.putHead(data, kind, origin)
 	return data, next
 }

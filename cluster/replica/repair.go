@@ -25,7 +25,7 @@ type uncommitted struct {
 // takeUncommitted is called after a stepDown that was not clean.
 func (c *core) takeUncommitted() (u uncommitted) {
 	l := &c.lead
-	u = uncommitted{l.proposed, l.tail, bytes.Clone(l.batch.rows()), l.lastApplied}
+	u = uncommitted{l.proposed, l.tail, bytes.Clone(l.batch.Batch()), l.lastApplied}
 	l.proposed, l.tail, l.lost = nil, nil, false
 	l.batch.reset()
 	return u

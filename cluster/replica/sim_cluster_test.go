@@ -139,7 +139,7 @@ func (c *simCluster) mend() {
 // settled reports whether a server leads, and all machines have applied all there is.
 func (c *simCluster) settled() bool {
 	p := c.leader()
-	if p == nil || p.server.ks == nil || !p.server.leads() || !p.core.lead.batch.empty() || p.core.unproposed() > 0 ||
+	if p == nil || p.server.ks == nil || !p.server.leads() || !p.core.lead.batch.Empty() || p.core.unproposed() > 0 ||
 		len(p.core.lead.flights) > 0 {
 		return false
 	}

@@ -113,12 +113,12 @@ func forget(m *raftpb.Message) *raftpb.Message {
 
 // lossy is a writer that loses the row of an element now and then.
 type lossy struct {
-	engine.RowWriter
+	engine.PatchWriter
 	w *world
 }
 
 func (l lossy) Set(key, value []byte) {
 	if key[0] != 'o' || !l.w.chance(2) {
-		l.RowWriter.Set(key, value)
+		l.PatchWriter.Set(key, value)
 	}
 }

@@ -228,7 +228,7 @@ func (s *simServer) follow() bool {
 		return true
 	}
 	s.applier.Begin()
-	to := engine.RowWriter(s.applier)
+	to := engine.PatchWriter(s.applier)
 	if s.p.w.bug == skippedElement {
 		to = lossy{to, s.p.w}
 	}

@@ -84,9 +84,12 @@ func (c *core) unapplied() int64 { return c.space.bytes + c.unproposed() }
 
 // unproposed returns how many bytes of rows the leader has taken, and not appended to its log.
 func (c *core) unproposed() int64 {
-	n := int64(len(c.large.data) - c.large.at)
-	if !c.lead.writing && !c.lead.batch.empty() { // while writing, the server adds to it without the lock
-		n += int64(len(c.lead.batch.data))
+	var n int64
+	if c.large.left() {
+		n = int64(c.large.Len() - c.large.at)
+	}
+	if !c.lead.writing && !c.lead.batch.Empty() { // while writing, the server adds to it without the lock
+		n += int64(c.lead.batch.Len())
 	}
 	return n
 }

@@ -261,8 +261,8 @@ func (s *Store) AppendInfo(dst []byte) []byte {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	f := &s.n.core.figures
-	if l := &s.n.core.lead; !l.batch.empty() {
-		m.Queued = int64(len(l.batch.data))
+	if l := &s.n.core.lead; !l.batch.Empty() {
+		m.Queued = int64(l.batch.Len())
 	}
 	m.Times, m.CommitTime = &f.times, time.Duration(f.sum)
 	m.Turns, m.Commits, m.Bytes = f.turns, f.commits, f.bytes

@@ -55,7 +55,7 @@ func randomLog(t *testing.T, r *rand.Rand, o raftlog.Options) (*raftlog.Log, rec
 		b.reset()
 		b.Set([]byte("k"), make([]byte, r.IntN(300)))
 		b.Set([]byte("!state"), binary.BigEndian.AppendUint64(nil, now+1))
-		rows := slices.Clone(b.rows())
+		rows := slices.Clone(b.Batch())
 		for at, more := 0, true; more; more = at != 0 {
 			var data []byte
 			data, at = b.entry(1, at)

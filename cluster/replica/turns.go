@@ -41,16 +41,16 @@ type large struct {
 }
 
 // left reports whether there are parts to propose.
-func (g *large) left() bool { return len(g.data) > 0 }
+func (g *large) left() bool { return g.Builder != nil }
 
 // drained reports whether every turn of the server is committed. While the server writes a turn it holds no lock, so the batch must
 // not be read.
 func (c *core) drained() bool {
-	return !c.lead.writing && c.lead.batch.empty() && !c.large.left() && len(c.lead.flights) == 0
+	return !c.lead.writing && c.lead.batch.Empty() && !c.large.left() && len(c.lead.flights) == 0
 }
 
 // takesRows reports whether there is room for the rows of another turn. A server that has lost the lead will soon notice.
-func (c *core) takesRows() bool { return len(c.lead.batch.data) < maxGathered || !c.leads() }
+func (c *core) takesRows() bool { return c.lead.batch.Len() < maxGathered || !c.leads() }
 
 // begin returns the writer for the rows of the next turn. No entry is made of them before commitTurn.
 func (c *core) begin() *batch {
@@ -64,7 +64,7 @@ func (c *core) commitTurn(now int64, turn uint64, clock int64) {
 	c.now = now
 	l := &c.lead
 	l.writing, l.newest = false, turn
-	if l.batch.empty() {
+	if l.batch.Empty() {
 		c.reads.add(turn)
 		return
 	}
@@ -79,7 +79,7 @@ func (c *core) propose() {
 	case len(l.flights) >= maxInFlight:
 	case g.left():
 		c.proposePart()
-	case l.writing || l.batch.empty() || !c.leads() || c.space.holdsBack():
+	case l.writing || l.batch.Empty() || !c.leads() || c.space.holdsBack():
 	case !l.batch.parts():
 		if data, _ := l.batch.entry(c.id, 0); c.proposeRows(data) {
 			l.batch.reset()

@@ -92,7 +92,7 @@ func TestLargeBatchWaits(t *testing.T) {
 // A leadership transfer asks from another goroutine, while the server may be writing rows.
 func TestOpenTurnIsNotDrained(t *testing.T) {
 	var c core
-	if !c.drained() {
+	if c.lead.batch.reset(); !c.drained() {
 		t.Fatal("a node without turns is not drained")
 	}
 	if c.begin(); c.drained() {

@@ -135,6 +135,8 @@ func pfcount(c *Ctx) error {
 		if n, err = hll.Count(h); err != nil {
 			return errCorruptHLL
 		}
+	}
+	if !cached && !c.KS.Following { // the leader's patches need its bytes
 		h = c.editHLL(h)
 		hll.SetCached(h, n)
 		c.DB.SetRaw(c.Args[1], h)

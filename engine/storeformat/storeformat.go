@@ -10,13 +10,15 @@ package storeformat
 const (
 	// V10 is the format of 0.7.0. It stores a medium hash, set or sorted set as one row, with the expiries of its fields.
 	V10 = 10
-	// V11 is the format of 0.8.0. It has no row that 0.7.0 could misread. It says that all nodes scan in one order, and check cursors.
+	// V11 has no row that 0.7.0 could misread. It says that all nodes scan in one order, and check cursors.
 	V11 = 11
+	// V12 is the format of 0.8.0. Commits and tables have patches (package rowpatch), and the buffers of new module values larger rows.
+	V12 = 12
 
 	// Minimum is the format that every member and shard must read. The first write raises an older store to it.
 	Minimum = V10
 	// Current is the format that this program writes, and the newest that it reads.
-	Current = V11
+	Current = V12
 )
 
 // UpgradeAdvice ends the message about a node that does not read Minimum.

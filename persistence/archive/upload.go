@@ -198,11 +198,12 @@ func (w *writer) inheritedFlushes(s Segment, content [][]byte, p host.Progress) 
 	return events
 }
 
-// flushFinder is an engine.RowWriter that looks for the deletion of all keys of a database: see engine/rows.go.
+// flushFinder is an engine.PatchWriter that looks for the deletion of all keys of a database: see engine/rows.go.
 type flushFinder struct{ found bool }
 
-func (*flushFinder) Set(_, _ []byte) {}
-func (*flushFinder) Delete([]byte)   {}
+func (*flushFinder) Set(_, _ []byte)   {}
+func (*flushFinder) Patch(_, _ []byte) {}
+func (*flushFinder) Delete([]byte)     {}
 
 func (f *flushFinder) DeleteRange(from, _ []byte) {
 	f.found = f.found || len(from) == 2 && from[0] == 'k' && from[1] != engine.RecordsDB

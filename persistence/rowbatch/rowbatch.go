@@ -1,5 +1,5 @@
-// Package rowbatch decodes the rows of a commit. They are in Pebble's batch encoding, which WAL records, Raft entries and the archive
-// share. Decoding neither copies nor allocates.
+// Package rowbatch encodes and decodes the rows of a commit. They are in Pebble's batch encoding, with one more kind of row. WAL
+// records, Raft entries and the archive share it. Decoding neither copies nor allocates.
 package rowbatch
 
 import (
@@ -16,7 +16,8 @@ const (
 	Set         = pebble.InternalKeyKindSet
 	Delete      = pebble.InternalKeyKindDelete
 	DeleteRange = pebble.InternalKeyKindRangeDelete // from Key up to, but not including, Value
-	Delta       = pebble.InternalKeyKindMerge       // only in the WAL: Value describes a change to the row's previous value
+	Patch       = pebble.InternalKeyKind(64)        // since store format 12: see package rowpatch
+	Delta       = pebble.InternalKeyKindMerge       // only in the WAL of formats 3 to 11: Value describes a change to the row's previous value
 )
 
 // A Reader is a cursor over the rows of a batch. Key and Value point into the batch.
@@ -42,7 +43,7 @@ func (r *Reader) Next() bool {
 	case Delete:
 		r.Value = nil
 		r.Key, rest, ok = cut(r.rest[1:])
-	case Set, DeleteRange, Delta:
+	case Set, DeleteRange, Patch, Delta:
 		if r.Key, rest, ok = cut(r.rest[1:]); ok {
 			r.Value, rest, ok = cut(rest)
 		}
@@ -70,7 +71,7 @@ func cut(data []byte) (field, rest []byte, ok bool) {
 // Len returns the number of bytes after the current row.
 func (r *Reader) Len() int { return len(r.rest) }
 
-// A Writer receives rows, as an engine.RowWriter does.
+// A Writer receives rows, as an engine.RowWriter does. For a batch with patches it must be an engine.PatchWriter.
 type Writer interface {
 	Set(key, value []byte)
 	Delete(key []byte)
@@ -83,14 +84,17 @@ var ErrUnknownKind = errors.New("a commit has a row of the unknown kind")
 // Apply gives w the rows of a batch in order. After an error, w has the rows before the bad one.
 func Apply(w Writer, batch []byte) error {
 	r := Read(batch)
+	patcher, patches := w.(interface{ Patch(key, patch []byte) })
 	for r.Next() {
-		switch r.Kind {
-		case Set:
+		switch {
+		case r.Kind == Set:
 			w.Set(r.Key, r.Value)
-		case Delete:
+		case r.Kind == Delete:
 			w.Delete(r.Key)
-		case DeleteRange:
+		case r.Kind == DeleteRange:
 			w.DeleteRange(r.Key, r.Value)
+		case r.Kind == Patch && patches:
+			patcher.Patch(r.Key, r.Value)
 		default:
 			return fmt.Errorf("%w %d", ErrUnknownKind, r.Kind)
 		}

@@ -112,6 +112,7 @@ const record = `{"id":%d,"name":"a product name","price":19.95,"tags":["new","sa
 type byteCounter int
 
 func (n *byteCounter) Set(key, value []byte)       { *n += byteCounter(len(key) + len(value) + 4) }
+func (n *byteCounter) Patch(key, patch []byte)     { n.Set(key, patch) }
 func (n *byteCounter) Delete(key []byte)           { n.Set(key, nil) }
 func (n *byteCounter) DeleteRange(from, to []byte) { n.Set(from, to) }
 

@@ -9,10 +9,13 @@ import (
 	"sort"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rowpatch"
 )
 
-// Rows is a store in memory: an engine.RowWriter with the rows in the order of their keys.
+// Rows is a store in memory: an engine.PatchWriter with the rows in the order of their keys.
 type Rows struct {
+	Patches int // how many it has taken
+
 	keys, values [][]byte
 }
 
@@ -28,6 +31,26 @@ func (r *Rows) Set(key, value []byte) {
 		r.values = slices.Insert(r.values, i, nil)
 	}
 	r.values[i] = bytes.Clone(value)
+}
+
+// Patch implements engine.PatchWriter. A patch that does not match leaves a row that no keyspace loads.
+func (r *Rows) Patch(key, patch []byte) {
+	r.Patches++
+	var scratch []byte
+	rows := rowpatch.Read(key, patch)
+	for key, edit, ok := rows.NextEdit(&scratch); ok; key, edit, ok = rows.NextEdit(&scratch) {
+		var value []byte
+		if i, ok := r.find(key); ok {
+			value = bytes.Clone(r.values[i])
+		}
+		if value, rows.Err = rowpatch.Apply(value, edit); rows.Err != nil {
+			break
+		}
+		r.Set(key, value)
+	}
+	if rows.Err != nil {
+		r.Set(append([]byte("?bad patch of "), key...), nil)
+	}
 }
 
 // Delete implements engine.RowWriter.
@@ -47,7 +70,7 @@ func (r *Rows) DeleteRange(from, to []byte) {
 }
 
 // Clone returns a copy that later writes leave alone.
-func (r *Rows) Clone() Rows { return Rows{slices.Clone(r.keys), slices.Clone(r.values)} }
+func (r *Rows) Clone() Rows { return Rows{r.Patches, slices.Clone(r.keys), slices.Clone(r.values)} }
 
 // Len is the number of rows.
 func (r *Rows) Len() int { return len(r.keys) }

@@ -135,6 +135,7 @@ func (w *Workload) op() {
 	ops := [...]func(*engine.DB, []byte){
 		w.setString, w.setString, w.incr, w.grow, w.hash, w.hash, w.hash, w.set, w.set, w.set, w.zset, w.zset, w.zset,
 		w.list, w.list, w.list, w.stream, w.stream, w.rewrite, w.module, w.module, w.module,
+		w.edit, w.edit, w.edit, w.edit,
 		w.remove, w.remove, w.expire, w.expire, w.transfer, w.transfer, w.transfer, w.whole,
 	}
 	i, db, key := w.rng.IntN(len(ops)), w.db(), w.key()
