@@ -23,12 +23,17 @@ import (
 	"github.com/evald/evald/tests/testutil/testwait"
 )
 
-// appendEntry adds "number:server time" to a list, and counts it.
+// appendEntry adds "number:server time" to a list, and counts it: in a number, and in two values that are stored as patches.
 const appendEntry = `local t = redis.call('TIME')
 local entry = ARGV[1] .. ':' .. t[1] .. string.format('%06d', t[2])
 redis.call('RPUSH', KEYS[1], entry)
-redis.call('INCR', KEYS[2])
+if redis.call('INCR', KEYS[2]) == 1 then redis.call('CMS.INITBYDIM', KEYS[3], 3000, 3) end
+redis.call('CMS.INCRBY', KEYS[3], 'entries', 1)
+redis.call('APPEND', KEYS[4], entry .. ' ')
 return entry`
+
+const readEntries = `local count = redis.call('GET', KEYS[2])
+return {redis.call('LRANGE', KEYS[1], 0, -1), count, count and redis.call('CMS.QUERY', KEYS[3], 'entries')[1], redis.call('GET', KEYS[4])}`
 
 // An account is a list that one client writes, an entry at a time.
 type account struct {
@@ -48,7 +53,7 @@ func (a *account) write(ctx context.Context, addrs []string) {
 	pace := time.NewTicker(testwait.Workload(10 * time.Millisecond))
 	defer pace.Stop()
 	for n, addr := 0, addrs[0]; ctx.Err() == nil; n++ {
-		v, from, err := call(addr, "EVAL", appendEntry, "2", a.key, a.key+":count", fmt.Sprint(n))
+		v, from, err := call(addr, "EVAL", appendEntry, "4", a.key, a.key+":count", a.key+":sketch", a.key+":text", fmt.Sprint(n))
 		if addr = from; err != nil {
 			addr = addrs[n%len(addrs)]
 		} else {
@@ -61,16 +66,18 @@ func (a *account) write(ctx context.Context, addrs []string) {
 
 func (a *account) read(t *testing.T, addr string) (entries []string) {
 	proctest.Eventually(t, func() error {
-		v, _, err := call(addr, "EVAL", "return {redis.call('LRANGE', KEYS[1], 0, -1), redis.call('GET', KEYS[2])}",
-			"2", a.key, a.key+":count")
+		v, _, err := call(addr, "EVAL", readEntries, "4", a.key, a.key+":count", a.key+":sketch", a.key+":text")
 		if err != nil {
 			return err
 		}
 		for _, e := range v.Array()[0].Array() {
 			entries = append(entries, e.String())
 		}
-		if count := v.Array()[1].Integer(); count != len(entries) {
-			t.Errorf("%s has %d entries, but counts %d", a.key, len(entries), count)
+		if count, sketched := v.Array()[1].Integer(), v.Array()[2].Integer(); count != len(entries) || sketched != count {
+			t.Errorf("%s has %d entries, but counts %d, and its sketch %d", a.key, len(entries), count, sketched)
+		}
+		if !slices.Equal(strings.Fields(v.Array()[3].String()), entries) {
+			t.Errorf("%s has other entries than its text", a.key)
 		}
 		return nil
 	})

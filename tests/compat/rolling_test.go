@@ -209,11 +209,18 @@ type writer struct {
 	name string
 }
 
+// mark makes changes that are whole pages before store format 12, and patches from then on.
+const mark = `redis.call('BF.INSERT', KEYS[1], 'CAPACITY', 100000, 'ITEMS', ARGV[1])
+	return redis.call('SETBIT', KEYS[2], 50000 + ARGV[1], 1)`
+
 func (w *writer) run(ctx context.Context, t *testing.T, rdb redis.UniversalClient) {
 	defer rdb.Close()
 	board := client.NewBoard(client.New(rdb, client.Options{}), w.name, "a", client.BoardOptions{FirstCome: true})
 	var fence int64
 	w.Run(ctx, time.Millisecond, func(n int) error {
+		if err := rdb.Eval(ctx, mark, []string{"{" + w.name + "}:filter", "{" + w.name + "}:bits"}, n).Err(); err != nil {
+			return err
+		}
 		if _, err := board.Submit(ctx, fmt.Sprint(n), float64(n), client.Set, "meta"); err != nil {
 			return err
 		}
@@ -228,9 +235,12 @@ func (w *writer) run(ctx context.Context, t *testing.T, rdb redis.UniversalClien
 	})
 }
 
-// verify checks that a node has every acknowledged submission.
+// verify checks that a node has every acknowledged submission, and its marks.
 func (w *writer) verify(t *testing.T, addr string) {
 	const scores = `local all, scores = redis.call('ZRANGE', KEYS[1], 0, -1, 'WITHSCORES'), {}
-		for i = 2, #all, 2 do scores[i / 2] = all[i] end return scores`
-	w.Verify(proctest.Dial(t, addr), "EVAL_RO", scores, "1", "lb:{"+w.name+"}:a")
+		for i = 2, #all, 2 do
+			if redis.call('BF.EXISTS', KEYS[2], all[i]) + redis.call('GETBIT', KEYS[3], 50000 + all[i]) == 2 then scores[#scores + 1] = all[i] end
+		end
+		return scores`
+	w.Verify(proctest.Dial(t, addr), "EVAL_RO", scores, "3", "lb:{"+w.name+"}:a", "{"+w.name+"}:filter", "{"+w.name+"}:bits")
 }

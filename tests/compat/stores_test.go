@@ -46,7 +46,7 @@ func fixtures(t *testing.T) (all []fixture) {
 		}
 	}
 	// Each of these logs has the entry that raises the store format, whose version is that format.
-	return append(all, "raft-8", "raft-9", "raft-10", "raft-11")
+	return append(all, "raft-8", "raft-9", "raft-10", "raft-11", "raft-12")
 }
 
 func (f fixture) file(suffix string) string { return "testdata/stores/" + string(f) + suffix }
@@ -143,7 +143,13 @@ func TestRecordFixture(t *testing.T) {
 			c.Do(loadZones())
 		}
 		for _, line := range lines(blocks[phase]) {
-			c.Do(line)
+			if line != "RESTART" {
+				c.Do(line)
+				continue
+			}
+			p.Signal(syscall.SIGTERM)
+			<-p.Done
+			p, c = f.open(t, bin, dir, 0)
 		}
 		for _, kind := range boardKinds() {
 			c.Do(kind.create()[0])
