@@ -130,9 +130,12 @@ func TestChangeAndFlushInOneTurn(t *testing.T) {
 }
 
 // A unit that was suspended may put its touches before earlier ones.
-func TestEntryChangedBesideASuspendedUnit(t *testing.T) {
+func TestRowsChangedBesideASuspendedUnit(t *testing.T) {
 	r := newReplicated(t)
-	change := func(key string, n int) { openModule(r.leader.DB(0), 8).Map(1).Set([]byte(key), longValue[n:2000]) }
+	change := func(key string, n int) {
+		openModule(r.leader.DB(0), 8).Map(1).Set([]byte(key), longValue[n:2000])
+		r.leader.DB(0).GrowString([]byte(key), 1000, n, n+1)[n]++
+	}
 	r.turn(func(*engine.DB) { change("a", 0); change("b", 0) })
 	r.turn(func(db *engine.DB) {
 		r.leader.TrackReads()
@@ -146,6 +149,17 @@ func TestEntryChangedBesideASuspendedUnit(t *testing.T) {
 		r.leader.End()
 		r.leader.Resume(suspended)
 		change("a", 7)
+	})
+}
+
+func TestEntryOfAValueFromTheSameTurn(t *testing.T) {
+	r := newReplicated(t)
+	r.turn(func(db *engine.DB) { db.SetInt([]byte("first turn"), 1, engine.NoTTL) })
+	r.turn(func(db *engine.DB) {
+		openModule(db, 8).Map(1).Set([]byte("text"), longValue[:2000])
+		r.leader.End()
+		r.leader.Begin(true)
+		openModule(db, 8).Map(1).Set([]byte("text"), longValue[1:2000])
 	})
 }
 

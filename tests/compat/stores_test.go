@@ -149,7 +149,7 @@ func TestRecordFixture(t *testing.T) {
 			}
 			p.Signal(syscall.SIGTERM)
 			<-p.Done
-			p, c = f.open(t, bin, dir, 0)
+			p, c = f.open(t, bin, dir, 30*time.Second)
 		}
 		for _, kind := range boardKinds() {
 			c.Do(kind.create()[0])
