@@ -290,7 +290,7 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 			*m &^= flagDirty
 			b.key = headerKey(b.key[:0], db.id, key)
 			b.val = ks.headerValue(b.val[:0], e)
-			ks.writeRow(w, t, b.headers, b.key, b.val)
+			ks.writeRow(w, t, b.headers && !entryKind(e).big(), b.key, b.val) // a Divergence must see which object a header names
 		}
 	case touchElement:
 		o := ks.objects.at(t.obj)
