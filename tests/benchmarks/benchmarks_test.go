@@ -16,7 +16,6 @@ import (
 var benchmarks = map[string]func(*testing.T){
 	"applications": applications,                            // CPU time of scripts that are shaped like those of job queues and rate limiters
 	"archive":      in("archive", "TestMeasure"),            // lag of the archive, throughput with and without it, and speed of a restore
-	"arrays":       arrays,                                  // CPU time and memory of arrays
 	"beside":       beside,                                  // latency beside slow scripts
 	"blocking":     blocking,                                // CPU time of a module's blocking pop with 1,000 waiters, against BZPOPMIN
 	"call-ids":     callIDs,                                 // throughput of bundled write functions with and without call ids
@@ -37,7 +36,7 @@ var benchmarks = map[string]func(*testing.T){
 	"lua":          lua,                                     // Lua alone against EVAL on Redis, and gopher-lua's VM
 	"memory":       memory,                                  // memory of four shapes of data, in memory and on disk
 	"messages":     messages,                                // PUBLISH on each route, against the previous release
-	"modules":      sketches,                                // CPU time, memory and WAL bytes of filters and sketches: MODULE=redisbloom.so
+	"modules":      bundledModules,                          // CPU time, disk bytes and memory of the bundled modules: MODULE=a directory
 	"overwrites":   in("sweep", "TestOverwrites"),           // rate, disk bytes and longest wait when 2 million keys are overwritten
 	"patterns":     patterns,                                // server time per call of every function of the pattern library
 	"profile":      profile,                                 // regenerates default.pgo
@@ -46,14 +45,12 @@ var benchmarks = map[string]func(*testing.T){
 	"recovery":     startup,                                 // start with 1M and 10M keys on disk, against Redis loading its RDB file
 	"replication":  replication,                             // lag, cutover pauses and CPU cost of replication from and to Redis
 	"rest":         rest,                                    // CPU time of a call over HTTP, against an empty handler plus RESP
-	"roaring":      roaring,                                 // CPU time and memory of bitmaps: MODULE=libredis-roaring.so
 	"scheduler":    scheduler,                               // GET latency under the loads that the scheduler's rules exist for
 	"search":       search,                                  // selective queries at two sizes, and writes without an index
 	"shapes":       shapes,                                  // memory per key of sessions, jobs, and each type just above its encoding limits
 	"shards":       in("shards", "TestMeasureShards"),       // speed and freeze time of slot moves, and two shards against two servers
 	"sweep":        in("sweep", "TestSweep"),                // CPU time of every data command
 	"throughput":   throughput,                              // scripts, GET, SET and application mixes; the default
-	"timeseries":   timeSeries,                              // CPU time and memory of time series: MODULE=redistimeseries.so
 	"tls":          overTLS,                                 // GET and SET over TLS; needs openssl
 	"triggers":     triggers,                                // speed of triggers and timers against FCALL, and memory of timers
 	"types":        types,                                   // throughput of a read and a write of every type

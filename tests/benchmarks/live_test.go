@@ -42,8 +42,10 @@ func idleQueries(t *testing.T) {
 	servers := append([]*measure.Server{s}, measure.Config{}.StartAll(t)...)
 	table := measure.NewTable("command", append([]string{"idle queries", "none"}, measure.Names(t)[1:]...), measure.Lower("us").Paired())
 	// The second command is the worst case: its keys begin like those of the queries.
-	for _, r := range []costRow{{"SET key:# value", 50_000}, {"SET lb:{x#} value", 50_000},
-		{"FCALL rl_fixed 1 rl:# 1000000 3600000 1", 5000}} {
+	for _, r := range []struct {
+		line  string
+		calls int // in a round
+	}{{"SET key:# value", 50_000}, {"SET lb:{x#} value", 50_000}, {"FCALL rl_fixed 1 rl:# 1000000 3600000 1", 5000}} {
 		load := newPipeline(1, 500, measure.Scaled(r.calls), numbered(r.line, 0))
 		for _, s := range servers {
 			load.run(s) // creates the keys

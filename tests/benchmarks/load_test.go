@@ -88,6 +88,18 @@ func (p pipeline) run(s *measure.Server) (cpu, elapsed float64) {
 	return cpu, elapsed
 }
 
+// send is run for one client, on the server's own connection, and measures nothing.
+func (p pipeline) send(s *measure.Server) {
+	buf := make([]byte, 64<<10)
+	must(s.TB, s.Conn.Conn.SetDeadline(time.Now().Add(s.Timeout)))
+	for _, batch := range p.batches {
+		_, err := s.Conn.Conn.Write(batch)
+		must(s.TB, err)
+		left := p.depth
+		must(s.TB, readReplies(s.Conn.Conn, buf, func(n int) bool { left -= n; return left > 0 }))
+	}
+}
+
 // cost is the CPU time of run.
 func (p pipeline) cost(s *measure.Server) float64 {
 	cpu, _ := p.run(s)
