@@ -2,7 +2,10 @@ package array
 
 // A stable sort that its caller can interrupt.
 
-import "math"
+import (
+	"math"
+	"math/bits"
+)
 
 // Pair is an element to sort by, as SortKey gives it, and one that follows it.
 type Pair struct {
@@ -32,14 +35,12 @@ func (t Type) FromSortKey(key int64) Word {
 // Sort sorts a by key, with spare of the same length, and returns the one that has the result. It calls progress after every few
 // thousand moves, with their number.
 func Sort(a, spare []Pair, progress func(moves int)) []Pair {
-	const run, batch = 4, 4096
-	for i := range a {
-		for j := i; j%run > 0 && a[j].Key < a[j-1].Key; j-- {
-			a[j], a[j-1] = a[j-1], a[j]
-		}
-		if i%batch == batch-1 {
-			progress(batch)
-		}
+	const run, batch = 1024, 4096
+	for from := 0; from < len(a); from += run {
+		part := a[from:min(from+run, len(a))]
+		distribute(part, spare[from:])
+		insertionSort(part)
+		progress(8 * len(part))
 	}
 	for width := run; width < len(a); width *= 2 {
 		for from := 0; from < len(a); from += 2 * width {
@@ -64,4 +65,55 @@ func Sort(a, spare []Pair, progress func(moves int)) []Pair {
 		a, spare = spare, a
 	}
 	return a
+}
+
+// distribute nearly sorts up to 65,535 pairs, and keeps the order of equal keys. It spreads them evenly over buckets by key, and repeats
+// that in each large bucket. The range of keys shrinks by at least four bits each time, which bounds the depth.
+func distribute(a, spare []Pair) {
+	const few, maxBits = 20, 10
+	if len(a) <= few {
+		return
+	}
+	least, most := a[0].Key, a[0].Key
+	for _, p := range a {
+		least, most = min(least, p.Key), max(most, p.Key)
+	}
+	if least == most {
+		return
+	}
+	span := uint64(most - least)
+	shift := max(0, bits.Len64(span)-min(bits.Len(uint(len(a)))+1, maxBits)) & 63
+	var all [1 << maxBits]uint16
+	ends, start, crowded := all[:span>>shift+1], uint16(0), false
+	for _, p := range a {
+		ends[uint64(p.Key-least)>>shift]++
+	}
+	for i, n := range ends {
+		ends[i], start, crowded = start, start+n, crowded || n > few
+	}
+	for _, p := range a {
+		end := &ends[uint64(p.Key-least)>>shift]
+		spare[*end] = p
+		*end++
+	}
+	copy(a, spare)
+	if !crowded {
+		return
+	}
+	start = 0
+	for _, end := range ends {
+		if end-start > few {
+			distribute(a[start:end], spare)
+		}
+		start = end
+	}
+}
+
+func insertionSort(a []Pair) {
+	for i, p := range a {
+		for ; i > 0 && p.Key < a[i-1].Key; i-- {
+			a[i] = a[i-1]
+		}
+		a[i] = p
+	}
 }
