@@ -34,6 +34,7 @@ type arrayHandle struct {
 type workspace struct {
 	words [2 * chunkWords]array.Word
 	bytes [chunkBytes]byte
+	pairs []array.Pair // for short sorts; nil while one has taken it
 }
 
 func (hs *API) openArrays() {

@@ -229,10 +229,11 @@ func (hs *API) arraySort(c *lua.Call) int {
 		}
 	}
 	c.Charge(2 * bytesPerPair * a.Len)
-	pairs := lua.Allocate[array.Pair](c, 2*a.Len)
+	room := hs.takePairs(c, 2*a.Len)
+	pairs := room[:2*a.Len]
 	chunks(c, a.Len, chunkWords, func(from, n int) {
 		for i, w := range hs.words(c, a.part(from, n), hs.work.words[:]) {
-			pairs[from+i].Key = a.Type.SortKey(w)
+			pairs[from+i] = array.Pair{Key: a.Type.SortKey(w)}
 		}
 	})
 	chunks(c, b.Len, chunkWords, func(from, n int) {
@@ -253,8 +254,23 @@ func (hs *API) arraySort(c *lua.Call) int {
 		}
 		return hs.work.words[:n]
 	})
+	if len(room) == keptPairs {
+		hs.work.pairs = room
+	}
 	c.Charge(-2 * bytesPerPair * a.Len)
 	return c.Return1(c.Arg(1))
+}
+
+const keptPairs = 2 * chunkWords
+
+// takePairs returns room for at least n pairs. It is the caller's own, also across a preemption.
+func (hs *API) takePairs(c *lua.Call, n int) []array.Pair {
+	room := hs.work.pairs
+	if n > len(room) {
+		return lua.Allocate[array.Pair](c, max(n, keptPairs))
+	}
+	hs.work.pairs = nil
+	return room
 }
 
 // arraySearch is a:search(x, [first, last]).
