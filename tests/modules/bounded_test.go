@@ -64,4 +64,18 @@ func TestMemo(t *testing.T) {
 		PUT a 2 z w => nil
 		ASK a => 2zw
 		BAD a => ERR ...must return a string...`)
+
+	// A key that changes replaces its own result, and leaves room for those of others.
+	const changes = 60
+	large := strings.Repeat("x", 1<<20)
+	for i := range changes {
+		c.Do("PUT b", strconv.Itoa(i), large, "")
+		c.Do("ASK b")
+	}
+	c.play(`DEL calls => 1
+		ASK a => 2zw
+		GET calls => nil
+		PUT c 3 x y => nil
+		RENAME c a => OK
+		ASK a => 3xy`)
 }

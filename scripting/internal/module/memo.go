@@ -1,7 +1,7 @@
 package module
 
-// value:memo(f) lets a read-only command reuse what it has derived from a value. Results are found by a hash of the value's
-// contents, so no write, rollback or replicated change has to invalidate them.
+// value:memo(f) lets a read-only command reuse what it has derived from a value. A key's result is valid while a hash of the value's
+// contents is the same, so no write, rollback or replicated change has to invalidate it.
 
 import (
 	"encoding/binary"
@@ -13,34 +13,42 @@ import (
 
 const (
 	memoBytes    = 8 << 20 // of all results
-	memoOverhead = 128     // bytes of an entry besides its result
+	memoOverhead = 160     // bytes of an entry besides its key and result
 )
 
-// memos are the kept results. The seeds are random, so that no client can make two values collide.
+// memos are the kept results. The seed is random, so that no client can make two contents of a key collide.
 type memos struct {
-	results map[[2]uint64]memo
+	results map[memoKey]memo
 	bytes   int
-	seeds   [2]maphash.Seed
+	seed    maphash.Seed
+	kept    lua.Value // the last function that was kept alive
+}
+
+// memoKey names a value. It is zero for one without a key.
+type memoKey struct {
+	db   *engine.DB
+	name string
 }
 
 type memo struct {
 	function lua.Value
+	sum      uint64
 	result   string
 }
 
-// hash returns 128 bits for the contents of m, and how many bytes it has read.
-func (ms *memos) hash(m *engine.ModuleValue) (sum [2]uint64, size int) {
+func (e memo) size(k memoKey) int { return len(k.name) + len(e.result) + memoOverhead }
+
+// hash returns the sum of the contents of m, and how many bytes it has read.
+func (ms *memos) hash(m *engine.ModuleValue) (sum uint64, size int) {
 	if ms.results == nil {
-		ms.results, ms.seeds = map[[2]uint64]memo{}, [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+		ms.results, ms.seed = map[memoKey]memo{}, maphash.MakeSeed()
 	}
 	mix := func(id uint64, b []byte) {
-		for i, seed := range ms.seeds {
-			var chain [24]byte
-			binary.LittleEndian.PutUint64(chain[:], sum[i])
-			binary.LittleEndian.PutUint64(chain[8:], id)
-			binary.LittleEndian.PutUint64(chain[16:], maphash.Bytes(seed, b))
-			sum[i] = maphash.Bytes(seed, chain[:])
-		}
+		var chain [24]byte
+		binary.LittleEndian.PutUint64(chain[:], sum)
+		binary.LittleEndian.PutUint64(chain[8:], id)
+		binary.LittleEndian.PutUint64(chain[16:], maphash.Bytes(ms.seed, b))
+		sum = maphash.Bytes(ms.seed, chain[:])
 		size += len(b)
 	}
 	for id, b := range m.Buffers() {
@@ -57,32 +65,39 @@ func (ms *memos) hash(m *engine.ModuleValue) (sum [2]uint64, size int) {
 	return sum, size
 }
 
-// keep stores a result, and drops arbitrary others to stay within memoBytes.
-func (ms *memos) keep(sum [2]uint64, e memo) {
-	if old, ok := ms.results[sum]; ok {
-		ms.bytes -= len(old.result) + memoOverhead
+// keep replaces a key's result, and drops arbitrary others to stay within memoBytes.
+func (ms *memos) keep(k memoKey, e memo) {
+	if old, ok := ms.results[k]; ok {
+		ms.bytes -= old.size(k)
 	}
-	ms.results[sum] = e
-	ms.bytes += len(e.result) + memoOverhead
+	ms.results[k] = e
+	ms.bytes += e.size(k)
+	if ms.bytes <= memoBytes {
+		return
+	}
 	for other, old := range ms.results {
-		if ms.bytes <= memoBytes {
-			break
-		}
-		ms.bytes -= len(old.result) + memoOverhead
+		ms.bytes -= old.size(other)
 		delete(ms.results, other)
+		if ms.bytes <= memoBytes {
+			return
+		}
 	}
 }
 
 // memo is value:memo(f).
 func (hs *API) memo(c *lua.Call) int {
-	h, f := checkValue(c), c.CheckKind(2, lua.KindFunction)
-	keeps := !hs.host.Taping() && !hs.host.Debugging() && valueBytes(hs.live(c, h)) <= memoBytes // a replay or debugger must see f run
-	var sum [2]uint64
+	h, f, ms := checkValue(c), c.CheckKind(2, lua.KindFunction), &hs.memos
+	keeps := !hs.host.Taping() && !hs.host.Debugging() && fitsMemo(hs.live(c, h)) // a replay or debugger must see f run
+	var sum uint64
+	var db *engine.DB
 	if keeps {
 		var size int
-		sum, size = hs.memos.hash(hs.live(c, h))
+		sum, size = ms.hash(hs.live(c, h))
 		c.Steps(size / (4 * bytesPerStep))
-		if e, ok := hs.memos.results[sum]; ok && lua.Same(e.function, f) {
+		if h.key != nil {
+			db = h.opened.db
+		}
+		if e, ok := ms.results[memoKey{db, string(h.key)}]; ok && e.sum == sum && lua.Same(e.function, f) {
 			return c.Return1(c.NewText(e.result))
 		}
 	}
@@ -91,8 +106,16 @@ func (hs *API) memo(c *lua.Call) int {
 		c.ArgError(2, "the function must return a string")
 	}
 	if keeps && len(v.Bytes()) <= memoBytes/4 {
-		hs.state.KeepAlive() // otherwise a function of a later run could get the address of f
-		hs.memos.keep(sum, memo{f, string(v.Bytes())})
+		if !lua.Same(ms.kept, f) {
+			hs.state.KeepAlive() // otherwise a function of a later run could get the address of f
+			ms.kept = f
+		}
+		ms.keep(memoKey{db, string(h.key)}, memo{f, sum, string(v.Bytes())})
 	}
 	return c.Return1(v)
+}
+
+// fitsMemo reports whether a value is small enough to be hashed without a break. Size is the cheaper test, and counts overhead too.
+func fitsMemo(m *engine.ModuleValue) bool {
+	return m.Size() <= memoBytes/4 || valueBytes(m) <= memoBytes
 }
