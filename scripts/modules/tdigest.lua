@@ -2,7 +2,7 @@
 -- Quantiles by the merging t-digest (Dunning and Ertl, 2019), with the commands and formats of RedisBloom.
 
 local module = redis.register_module{name = 'bf', version = 80800, category = 'tdigest'}
-local check = module.check
+local check, array = module.check, module.array
 
 -- CENTROIDS has a mean and a weight for each centroid, in ascending order. PENDING has the observations that are not
 -- merged yet. All are doubles. The field weight is that of the centroids.
@@ -32,73 +32,73 @@ local function between(a, b, part, whole)
   return math.max(a, math.min(b, a * (1 - part / whole) + b * (part / whole))) -- it has overflowed
 end
 
--- A summary is a digest in Lua tables: {means, weights, total}. union merges two, and keeps the means in order.
-local function union(a, b)
-  local means, weights, left, right, i, j = {}, {}, a.means, b.means, 1, 1
-  for n = 1, #left + #right do
-    if not right[j] or left[i] and left[i] <= right[j] then
-      means[n], weights[n], i = left[i], a.weights[i], i + 1
+-- A summary is a digest outside of a value: {records, count, total}. Its array of records begins with `count` centroids, as in CENTROIDS.
+-- The loops over them touch nothing but arrays and numbers, so they run as machine code.
+
+-- Merges two summaries into new records, and keeps the means in order. With `stride` 1, b has only means, whose weight is 1.
+local function union(a, b, stride)
+  local count, left, right = a.count + b.count, a.records, b.records
+  local records, i, j, left_end, right_end = array('f64', 2 * count), 1, 1, 2 * a.count, stride * b.count
+  for at = 1, 2 * count, 2 do
+    if j > right_end or i <= left_end and left[i] <= right[j] then
+      records[at], records[at + 1], i = left[i], left[i + 1], i + 2
     else
-      means[n], weights[n], j = right[j], b.weights[j], j + 1
+      records[at], records[at + 1], j = right[j], stride == 1 and 1 or right[j + 1], j + stride
     end
   end
-  return {means = means, weights = weights, total = a.total + b.total}
+  return {records = records, count = count, total = a.total + b.total}
 end
 
--- Joins neighbours up to a weight proportional to q(1 - q), so that the tails stay precise. With a huge total, q rounds
+-- Joins neighbours in place, up to a weight proportional to q(1 - q), so that the tails stay precise. With a huge total, q rounds
 -- to 1 before the last centroid, so 1 - q has a lower bound.
 local function join(s, compression)
-  local means, weights, total, n, before = {s.means[1]}, {s.weights[1]}, s.total, 1, 0
+  if s.count < 2 then return end
+  local records, total, last = s.records, s.total, 2 * s.count - 1
   local scale = compression / (2 * math.pi * total * math.log(total))
-  local old_means, old_weights, count = s.means, s.weights, #s.means
-  for i = 2, count do
-    local mean, weight = old_means[i], old_weights[i]
-    local joined = weights[n] + weight
-    local from, to, size = before / total, (before + joined) / total, joined * scale
-    if i < count and size <= from * (from < 1 - RESOLUTION and 1 - from or RESOLUTION)
-      and size <= to * (to < 1 - RESOLUTION and 1 - to or RESOLUTION) then
-      means[n], weights[n] = between(means[n], mean, weight, joined), joined
+  local at, mean, weight, before, limit = 1, records[1], records[2], 0, 0
+  for i = 3, last, 2 do
+    local next_mean, next_weight = records[i], records[i + 1]
+    local joined = weight + next_weight
+    local to, size = (before + joined) / total, joined * scale
+    if i < last and size <= limit and size <= to * (to < 1 - RESOLUTION and 1 - to or RESOLUTION) then
+      mean, weight = between(mean, next_mean, next_weight, joined), joined
     else
-      before, n = before + weights[n], n + 1
-      means[n], weights[n] = mean, weight
+      records[at], records[at + 1] = mean, weight
+      at, mean, weight, before = at + 2, next_mean, next_weight, before + weight
+      local from = before / total
+      limit = from * (from < 1 - RESOLUTION and 1 - from or RESOLUTION)
     end
   end
-  return {means = means, weights = weights, total = total}
+  records[at], records[at + 1], s.count = mean, weight, (at + 1) / 2
 end
 
--- Returns a summary that leaves room for an observation. One pass of join may not, if the weights span many magnitudes.
+-- Makes a summary leave room for an observation. One pass of join may not, if the weights span many magnitudes.
 local function fit(digest, s)
   local compression = digest.compression
-  while #s.means >= capacity(digest) do s, compression = join(s, compression), compression / 2 end
+  while s.count >= capacity(digest) do
+    join(s, compression)
+    compression = compression / 2
+  end
   return s
 end
 
-local function compress(digest, s) return fit(digest, join(s, digest.compression)) end
+local function compress(digest, s)
+  join(s, digest.compression)
+  return fit(digest, s)
+end
 
 -- Returns the summary of all observations. It changes nothing, so that followers can answer queries.
 local function summarize(digest)
-  local centroids, n, more = digest:buffer(CENTROIDS), merged(digest), pending(digest)
-  local means, weights = module.array('f64', n + more), module.array('f64', n + more):fill(1)
-  if n > 0 then
-    means:slice(1, n):copy(centroids:array('f64', 0, n, 16))
-    weights:slice(1, n):copy(centroids:array('f64', 8, n, 16))
-  end
-  if more > 0 then
-    means:slice(n + 1):copy(digest:buffer(PENDING):array('f64'))
-    means:sort(weights)
-  end
-  local s = {means = means:list(), weights = weights:list(), total = digest.weight + more}
+  local n, more = merged(digest), pending(digest)
+  local centroids = n > 0 and digest:buffer(CENTROIDS):array('f64')
+  local observations = more > 0 and array('f64', more):copy(digest:buffer(PENDING):array('f64')):sort()
+  local s = union({records = centroids, count = n, total = digest.weight}, {records = observations, count = more, total = more}, 1)
   return more > 0 and compress(digest, s) or fit(digest, s) -- evald 0.2.0 may have stored too many centroids
 end
 
 local function store(digest, s, max_weight)
   check(s.total <= (max_weight or MAX_WEIGHT), ERR .. 'overflow detected')
-  local centroids, n = digest:buffer(CENTROIDS), #s.means
-  centroids:resize(16 * n)
-  if n > 0 then
-    centroids:array('f64', 0, n, 16):copy(module.array('f64', s.means))
-    centroids:array('f64', 8, n, 16):copy(module.array('f64', s.weights))
-  end
+  digest:buffer(CENTROIDS):set(s.records:bytes(1, 2 * s.count))
   digest:buffer(PENDING):resize(0)
   digest.weight, digest.compressions = s.total, digest.compressions + 1
 end
@@ -109,30 +109,32 @@ local Digest = module.type{
     version = 0,
     save = function(d, write)
       local s = summarize(d)
-      write('dddiiiidd', d.compression, d.min, d.max, capacity(d), #s.means, 0,
+      write('dddiiiidd', d.compression, d.min, d.max, capacity(d), s.count, 0,
         math.min(d.compressions + math.min(pending(d), 1), MAX_COMPRESSIONS), s.total, 0)
-      for _, mean in ipairs(s.means) do write('d', mean) end
-      for _, weight in ipairs(s.weights) do write('d', weight) end
+      for i = 1, s.count do write('d', s.records[2 * i - 1]) end
+      for i = 1, s.count do write('d', s.records[2 * i]) end
     end,
     load = function(digest, read)
       configure(digest, read('d'))
       local min, max, _, count, unmerged, compressions, total = read('ddiiiidd')
-      local s = {means = {}, weights = {}, total = 0}
+      local records, mean, sum = {}, -LARGEST, 0
       check(count >= 0 and compressions >= 0 and compressions <= MAX_COMPRESSIONS
         and math.abs(min) <= LARGEST and math.abs(max) <= LARGEST, 'invalid header')
       for i = 1, count do
-        s.means[i] = math.max(read('d'), s.means[i - 1] or -LARGEST) -- rounding can leave neighbours out of order
-        check(s.means[i] <= LARGEST, 'invalid mean')
+        mean = math.max(read('d'), mean) -- rounding can leave neighbours out of order
+        check(mean <= LARGEST, 'invalid mean')
+        records[2 * i - 1], records[2 * i] = mean, 0
       end
       for i = 1, count do
-        s.weights[i] = read('d')
-        s.total = s.total + check(s.weights[i] >= 1 and s.weights[i], 'invalid weight')
+        local weight = read('d')
+        records[2 * i], sum = weight, sum + check(weight >= 1 and weight, 'invalid weight')
       end
-      if math.abs(total - s.total) < s.total * 2 ^ -40 then s.total = total end -- they differ only by rounding
+      if math.abs(total - sum) < sum * 2 ^ -40 then sum = total end -- they differ only by rounding
       if unmerged ~= 0 then -- RedisBloom neither merges nor writes a lone observation
         check(unmerged == 1 and count == 0, 'unmerged centroids are missing')
-        s = {means = {min}, weights = {1}, total = 1}
+        records, count, sum = {min, 1}, 1, 1
       end
+      local s = {records = array('f64', records), count = count, total = sum}
       store(digest, fit(digest, s), 1.5 * MAX_WEIGHT) -- save has added the pending observations
       digest.min, digest.max, digest.compressions = min, max, compressions
     end,
@@ -143,41 +145,51 @@ local function open(key) return check(Digest.open(key), MISSING) end
 
 -- Returns the distribution of n centroids as the corners of a line. Centroid i has the corners 2i and 2i + 1. A single observation
 -- spans one rank, and a larger centroid is a point in the middle of its ranks. The result has these columns of doubles:
+--   2n      the records of its summary
 --   2n + 2  the ranks of the corners
 --   n + 2   the values: the minimum, the means and the maximum
 --   n + 1   the weight of the first 0 to n centroids
 --   1       the total
 local function curve(digest)
   local s, before = summarize(digest), 0
-  local n = #s.means
-  local line, values, sums = module.array('f64', 4 * n + 6), 2 * n + 3, 3 * n + 5
-  for i, weight in ipairs(s.weights) do
+  local records, n = s.records, s.count
+  local line, corners, values, sums = array('f64', 6 * n + 6), 2 * n, 4 * n + 3, 5 * n + 5
+  for i = 1, n do
+    local mean, weight = records[2 * i - 1], records[2 * i]
     local inset = weight > 1 and weight / 2 or 0
-    line[2 * i], line[2 * i + 1] = before + inset, before + weight - inset
+    line[2 * i - 1], line[2 * i] = mean, weight
+    line[corners + 2 * i], line[corners + 2 * i + 1] = before + inset, before + weight - inset
     before = before + weight
-    line[values + i], line[sums + i] = s.means[i], before
+    line[values + i], line[sums + i] = mean, before
   end
-  line[values - 1], line[values], line[sums - 1], line[#line] = before, digest.min, digest.max, s.total
+  line[values - 1], line[values], line[sums - 1], line[sums + n + 1] = before, digest.min, digest.max, s.total
   return line:bytes()
 end
 
-local function minimum(line, n) return line[2 * n + 3] end
-local function maximum(line, n) return line[3 * n + 4] end
+-- Returns the curve, n and the total.
+local function open_curve(digest)
+  local bytes = digest:memo(curve)
+  local line, size = array('f64', bytes), #bytes / 8
+  return line, size / 6 - 1, line[size]
+end
+
+local function minimum(line, n) return line[4 * n + 3] end
+local function maximum(line, n) return line[5 * n + 4] end
 
 local function value_at(line, n, rank)
   if rank < 1 then return minimum(line, n) end
-  local corners, values = 2 * n + 2, 2 * n + 3
-  local i = line:search(rank, 1, corners)
-  while i <= corners and rank >= line[i] do i = i + 1 end
-  if i > corners then return maximum(line, n) end
-  local from = line[i - 1]
+  local last = 4 * n + 2
+  local i = line:search(rank, 2 * n + 1, last)
+  while i <= last and rank >= line[i] do i = i + 1 end
+  if i > last then return maximum(line, n) end
+  local from, values = line[i - 1], 3 * n + 3 -- corner c is at 2n + c, and its value at 4n + 3 + floor(c / 2)
   return between(line[values + math.floor((i - 1) / 2)], line[values + math.floor(i / 2)], rank - from, line[i] - from)
 end
 
 -- The number of smaller observations plus half of the equal ones.
 local function rank_of(line, n, total, value)
-  if value < minimum(line, n) then return 0 elseif value > maximum(line, n) then return total end
-  local values, sums = 2 * n + 3, 3 * n + 5
+  local corners, values, sums = 2 * n, 4 * n + 3, 5 * n + 5
+  if value < line[values] then return 0 elseif value > line[values + n + 1] then return total end
   local i = line:search(value, values + 1, values + n) - values
   local beyond = i
   while beyond <= n and line[values + beyond] == value do beyond = beyond + 1 end
@@ -186,15 +198,14 @@ local function rank_of(line, n, total, value)
     return smaller + (line[sums + beyond - 1] - smaller) / 2
   end
   local from, to = line[values + i - 1] / 2, line[values + i] / 2
-  return between(line[2 * i - 1], line[2 * i], value / 2 - from, to - from)
+  return between(line[corners + 2 * i - 1], line[corners + 2 * i], value / 2 - from, to - from)
 end
 
 -- Makes the callback of a command that answers each of its arguments from the curve.
 local function query(answer)
   return function(key, arguments)
-    local bytes = open(key):memo(curve)
-    local line, size = module.array('f64', bytes), #bytes / 8
-    for i = 1, #arguments do arguments[i] = answer(line, (size - 6) / 4, line[size], arguments[i]) end
+    local line, n, total = open_curve(open(key))
+    for i = 1, #arguments do arguments[i] = answer(line, n, total, arguments[i]) end
     return arguments
   end
 end
@@ -240,17 +251,28 @@ module.command{
   errors = {value = ERR .. 'error parsing val parameter'},
   callback = function(key, values)
     local digest = open(key)
-    local buffer = digest:buffer(PENDING)
-    for i = 1, #values do
-      local value = values[i]
-      if value - value ~= 0 then check(false, NOT_FINITE) end
-      if merged(digest) + buffer:size() / 8 >= capacity(digest) - 1 then store(digest, summarize(digest)) end
-      if value < digest.min then digest.min = value end
-      if value > digest.max then digest.max = value end
+    local buffer, count, first = digest:buffer(PENDING), #values, 1
+    repeat
       local at = buffer:size()
-      buffer:resize(at + 8)
-      buffer:set_f64(at, value)
-    end
+      local room = capacity(digest) - 1 - merged(digest) - at / 8
+      if room <= 0 then
+        check(values[first] - values[first] == 0, NOT_FINITE)
+        store(digest, summarize(digest))
+        at, room = 0, math.max(1, capacity(digest) - 1 - merged(digest))
+      end
+      local last, min, max = first + room - 1, digest.min, digest.max
+      if last > count then last = count end
+      buffer:resize(at + 8 * (last - first + 1))
+      for i = first, last do
+        local value = values[i]
+        if value - value ~= 0 then check(false, NOT_FINITE) end
+        if value < min then min, digest.min = value, value end
+        if value > max then max, digest.max = value, value end
+        buffer:set_f64(at, value)
+        at = at + 8
+      end
+      first = last + 1
+    until first > count
     return module.OK
   end,
 }
@@ -268,10 +290,12 @@ module.command{
     local queue, min, max, finest = {}, LARGEST, -LARGEST, 1
     for i, name in ipairs(sources) do
       local source = open(name)
-      queue[i] = summarize(source)
+      local line, n, total = open_curve(source)
+      queue[i] = {records = line, count = n, total = total}
       min, max, finest = math.min(min, source.min), math.max(max, source.max), math.max(finest, source.compression)
     end
-    for i = 1, #sources - 1 do queue[#queue + 1] = union(queue[2 * i - 1], queue[2 * i]) end
+    queue[2] = queue[2] or {count = 0, total = 0} -- join needs records that it may change
+    for i = 1, #queue - 1 do queue[#queue + 1] = union(queue[2 * i - 1], queue[2 * i], 2) end
     local digest = configure(Digest.create(key), compression or finest)
     store(digest, compress(digest, queue[#queue]))
     digest.min, digest.max = min, max
@@ -354,14 +378,13 @@ module.command{
   flags = {'no-writes'},
   errors = {low = ERR .. 'error parsing low_cut_percentile', high = ERR .. 'error parsing high_cut_percentile'},
   callback = function(key, low, high)
-    local s = summarize(open(key))
+    local line, n, total = open_curve(open(key))
     check(math.min(low, high) >= 0 and math.max(low, high) <= 1,
       ERR .. 'low_cut_percentile and high_cut_percentile should be in [0,1]')
     check(low < high, ERR .. 'low_cut_percentile should be lower than high_cut_percentile')
-    local from, to, before, sum = math.floor(low * s.total), math.ceil(high * s.total), 0, 0
-    for i, weight in ipairs(s.weights) do
-      sum = sum + s.means[i] * math.max(0, math.min(before + weight, to) - math.max(before, from))
-      before = before + weight
+    local from, to, values, sums, sum = math.floor(low * total), math.ceil(high * total), 4 * n + 3, 5 * n + 5, 0
+    for i = 1, n do
+      sum = sum + line[values + i] * math.max(0, math.min(line[sums + i], to) - math.max(line[sums + i - 1], from))
     end
     return {double = sum / (to - from)}
   end,
