@@ -90,25 +90,46 @@ local function create(key, capacity, rate, expansion, nonscaling)
   return filter
 end
 
+-- Returns an item's two hashes, as the halves that buffer:probe takes.
+local function wide_hash(item)
+  local high, low = murmur64a(item, 0xc6a4a793, 0x5bd1e995)
+  return high, low, murmur64a(item, high, low)
+end
+
+-- For filters that were imported from an early RedisBloom.
+local function narrow_hash(item)
+  local low = module.murmur2(item, 0x9747b28c)
+  return 0, low, 0, module.murmur2(item, low)
+end
+
+local function in_older_layer(filter, layers, a_high, a_low, b_high, b_low)
+  local records = filter:buffer(1)
+  for i = layers, 2, -1 do
+    local at = (i - 2) * RECORD_SIZE
+    if filter:buffer(i):probe(records:f64(at), records:f64(at + 8), a_high, a_low, b_high, b_low) then return true end
+  end
+  return false
+end
+
 -- Returns whether the filter had the item. With insert, a missing item's bits are set in the last layer.
 local function probe(filter, item, insert)
-  local a_high, a_low, b_high, b_low
-  if filter.options % NONSCALING >= WIDE_HASH then
-    a_high, a_low = murmur64a(item, 0xc6a4a793, 0x5bd1e995)
-    b_high, b_low = murmur64a(item, a_high, a_low)
-  else -- imported from an early RedisBloom
-    a_high, a_low = 0, module.murmur2(item, 0x9747b28c)
-    b_high, b_low = 0, module.murmur2(item, a_low)
+  local hash, layers = filter.options % NONSCALING >= WIDE_HASH and wide_hash or narrow_hash, filter.layers
+  local a_high, a_low, b_high, b_low = hash(item)
+  return layers > 1 and in_older_layer(filter, layers, a_high, a_low, b_high, b_low)
+    or filter:buffer(1 + layers):probe(filter.hashes, filter.bits, a_high, a_low, b_high, b_low, insert)
+end
+
+-- Probes a list, and replaces each item by whether it was found or, with insert, added. Returns how many were.
+local function probe_all(filter, items, insert)
+  local hash, layers = filter.options % NONSCALING >= WIDE_HASH and wide_hash or narrow_hash, filter.layers
+  local bitmap, hashes, bits, count = filter:buffer(1 + layers), filter.hashes, filter.bits, 0
+  for i = 1, #items do
+    local a_high, a_low, b_high, b_low = hash(items[i])
+    local had = layers > 1 and in_older_layer(filter, layers, a_high, a_low, b_high, b_low)
+      or bitmap:probe(hashes, bits, a_high, a_low, b_high, b_low, insert)
+    if had == insert then items[i] = false else items[i], count = true, count + 1 end
   end
-  local layers = filter.layers
-  if layers > 1 then
-    local records = filter:buffer(1)
-    for i = layers - 1, 1, -1 do
-      local at = (i - 1) * RECORD_SIZE
-      if filter:buffer(1 + i):probe(records:f64(at), records:f64(at + 8), a_high, a_low, b_high, b_low) then return true end
-    end
-  end
-  return (filter:buffer(1 + layers):probe(filter.hashes, filter.bits, a_high, a_low, b_high, b_low, insert))
+  return count
 end
 
 -- Returns whether the item is new, or an error reply. That is not raised: earlier items of the command stay.
@@ -126,7 +147,14 @@ local function add(filter, item)
   return true
 end
 
+-- Returns the replies of add, which end at an error.
 local function add_all(filter, items)
+  local before = filter.items
+  if before + #items <= filter.full then
+    local added = probe_all(filter, items, true)
+    if added > 0 then filter.items = before + added end
+    return items
+  end
   local replies = {}
   for i = 1, #items do
     replies[i] = add(filter, items[i])
@@ -201,7 +229,11 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, items)
     local filter = Bloom.find(key)
-    for i = 1, #items do items[i] = filter ~= nil and probe(filter, items[i]) end
+    if filter then
+      probe_all(filter, items, false)
+    else
+      for i = 1, #items do items[i] = false end
+    end
     return items
   end,
 }

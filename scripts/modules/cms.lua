@@ -36,13 +36,16 @@ local function create(key, width, depth)
 end
 
 -- Adds to an item's counters, which saturate, and returns the lowest.
-local function count(sketch, item, increment)
-  local counters, width, lowest = sketch:buffer(1), sketch.width, MAX_COUNT
-  for row = 0, sketch.depth - 1 do
+local function count(counters, width, depth, item, increment)
+  local lowest = MAX_COUNT
+  for row = 0, depth - 1 do
     local at = (row * width + murmur2(item, row) % width) * 4
-    local n = counters:u32(at) + increment
-    if n > MAX_COUNT then n = MAX_COUNT end
-    if increment > 0 then counters:set_u32(at, n) end
+    local n = counters:u32(at)
+    if increment > 0 then
+      n = n + increment
+      if n > MAX_COUNT then n = MAX_COUNT end
+      counters:set_u32(at, n)
+    end
     if n < lowest then lowest = n end
   end
   return lowest
@@ -76,17 +79,19 @@ module.command{
   errors = {increment = 'CMS: Cannot parse number'},
   callback = function(key, items, increments)
     local sketch = open(key)
+    local counters, width, depth, low = sketch:buffer(1), sketch.width, sketch.depth, sketch.low
     for i = 1, #items do
       local increment = increments[i]
-      check(increment >= 0, 'CMS: Number cannot be negative')
-      local n = count(sketch, items[i], increment)
+      if increment < 0 then check(false, 'CMS: Number cannot be negative') end
+      local n = count(counters, width, depth, items[i], increment)
       items[i] = n < MAX_COUNT and n or {err = 'CMS: INCRBY overflow'}
-      if sketch.low + increment <= MAX_COUNT then
-        sketch.low = sketch.low + increment
+      if low + increment <= MAX_COUNT then
+        low = low + increment
       else
-        sketch.high, sketch.low = module.add64(sketch.high, sketch.low, halves(increment))
+        sketch.high, low = module.add64(sketch.high, low, halves(increment))
       end
     end
+    sketch.low = low
     return items
   end,
 }
@@ -97,7 +102,8 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, items)
     local sketch = open(key)
-    for i = 1, #items do items[i] = count(sketch, items[i], 0) end
+    local counters, width, depth = sketch:buffer(1), sketch.width, sketch.depth
+    for i = 1, #items do items[i] = count(counters, width, depth, items[i], 0) end
     return items
   end,
 }
