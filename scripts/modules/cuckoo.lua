@@ -3,7 +3,7 @@
 -- Buffer i is layer i: a power of two of buckets, each with `slots` one-byte fingerprints. 0 marks a free slot.
 
 local module = redis.register_module{name = 'bf', version = 80800, category = 'cuckoo'}
-local check = module.check
+local check, murmur64a = module.check, module.murmur64a
 
 local default_capacity = module.parameter{name = 'cf-initial-size', type = 'integer', default = 1024}
 local default_slots = module.parameter{name = 'cf-bucket-size', type = 'integer', default = 2}
@@ -12,7 +12,7 @@ local default_expansion = module.parameter{name = 'cf-expansion-factor', type = 
 local max_layers = module.parameter{name = 'cf-max-expansions', type = 'integer', default = 32}
 
 local MAX_CAPACITY, MAX_LAYERS, DUMP_HEADER, CHUNK = 2 ^ 30, 65535, '<I8I8I8I8HHH', 2 ^ 22
-local MAX_COUNT, COMPACT_STEP, RELEASE_STEP, STRETCH = 2 ^ 50, 2048, 2 ^ 17, 4096
+local MAX_COUNT, COMPACT_STEP, RELEASE_STEP, STRETCH, NEAR = 2 ^ 50, 2048, 2 ^ 17, 4096, 16
 local NOT_FOUND, BAD_HEADER = 'ERR not found', 'Invalid header'
 local ADDED, PRESENT, FULL = 1, 0, -1
 
@@ -71,46 +71,51 @@ local function create(key, capacity, slots, swaps, expansion)
   return filter
 end
 
--- Returns an item's fingerprint, and a number that gives its first bucket modulo any layer's size.
-local function hash(item)
-  local high, low = module.murmur64a(item, 0, 0)
-  return module.mod64(high, low, 255) + 1, low
-end
-
 local function alternate(mark, bucket) return bit.bxor(bucket, mark * 0x5bd1e995) % 2 ^ 32 end
 
--- Returns the offset of the first slot of a bucket that holds `wanted`, or nil.
-local function scan(layer, slots, bucket, wanted)
-  local first = bucket * slots % layer:size()
-  for at = first, first + slots - 1 do
+-- Returns an item's fingerprint, and a number that gives its first bucket modulo any layer's size.
+local function hash(item)
+  local high, low = murmur64a(item, 0, 0)
+  return (high + low) % 255 + 1, low -- the 64 bits modulo 255, because 2^32 % 255 is 1
+end
+
+-- Returns the offset of the first slot that holds `wanted` in a fingerprint's bucket, or else in its alternate, or nil.
+-- size is the layer's.
+local function scan(layer, size, slots, wanted, mark, bucket)
+  local at = bucket * slots % size
+  local beyond = at + slots
+  repeat
     if layer:u8(at) == wanted then return at end
-  end
+    at = at + 1
+  until at == beyond
+  at = alternate(mark, bucket) * slots % size
+  beyond = at + slots
+  repeat
+    if layer:u8(at) == wanted then return at end
+    at = at + 1
+  until at == beyond
 end
 
--- Looks for `wanted` in both buckets of a fingerprint: in the newest layer first, or upwards to the layer `below`.
-local function search(filter, wanted, mark, bucket, below)
-  local slots, other = filter.slots, alternate(mark, bucket)
-  for i = below and 1 or filter.layers, below and below - 1 or 1, below and 1 or -1 do
+-- Looks for `wanted` in every layer, in the newest first.
+local function search(filter, wanted, mark, bucket)
+  local slots, i = filter.slots, filter.layers
+  repeat
     local layer = filter:buffer(i)
-    local at = scan(layer, slots, bucket, wanted) or scan(layer, slots, other, wanted)
+    local at = scan(layer, layer:size(), slots, wanted, mark, bucket)
     if at then return layer, at end
-  end
-end
-
-local function place(filter, mark, bucket, below)
-  local layer, at = search(filter, 0, mark, bucket, below)
-  if layer then layer:set_u8(at, mark) end
-  return layer ~= nil
+    i = i - 1
+  until i == 0
 end
 
 -- Makes room in the last layer by moving fingerprints to their other bucket. It writes only if that succeeds.
 local function displace(filter, mark, bucket)
   local layer, slots, moves = filter:buffer(filter.layers), filter.slots, {}
+  local size = layer:size()
   for swap = 0, filter.swaps - 1 do
-    local victim = bucket * slots % layer:size() + swap % slots
+    local victim = bucket * slots % size + swap % slots
     moves[victim], mark = mark, moves[victim] or layer:u8(victim)
     bucket = alternate(mark, bucket)
-    local free = scan(layer, slots, bucket, 0)
+    local free = scan(layer, size, slots, 0, 0, bucket) -- with the fingerprint 0, a bucket is its own alternate
     if free then
       moves[free] = mark
       for at, moved in pairs(moves) do layer:set_u8(at, moved) end
@@ -123,11 +128,13 @@ end
 local function add(filter, item, unique)
   local mark, bucket = hash(item)
   if unique and search(filter, mark, mark, bucket) then return PRESENT end
-  if not place(filter, mark, bucket) and not displace(filter, mark, bucket) then
+  local layer, at = search(filter, 0, mark, bucket)
+  if not layer and not displace(filter, mark, bucket) then
     if filter.expansion == 0 or filter.layers == MAX_LAYERS then return FULL end
     grow(filter)
-    place(filter, mark, bucket)
+    layer, at = search(filter, 0, mark, bucket)
   end
+  if layer then layer:set_u8(at, mark) end
   filter.items = filter.items + 1
   return ADDED
 end
@@ -137,18 +144,31 @@ local function contains(filter, item)
   return filter ~= nil and search(filter, mark, mark, bucket) ~= nil
 end
 
--- Moves the fingerprints of layer i, from slot `at` on, to older layers where there is room. Each costs 1 of the budget, and
+-- Moves the fingerprints of layer i, from slot `at` on, to the oldest layer that has room. Each costs 1 of the budget, and
 -- so does a stretch of free slots. Returns the slot at which the budget ended, or nil, and what is left of it.
+-- The loop calls into the server only to write and to skip long gaps, so it runs as machine code.
 local function drain(filter, i, at, budget)
-  local layer, slots = filter:buffer(i), filter.slots
-  while at < layer:size() do
+  local layer, slots, older, sizes = filter:buffer(i), filter.slots, {}, {}
+  local size = layer:size()
+  while at < size do
     if budget <= 0 then return at, 0 end
-    local mark, stretch = layer:u8(at), math.min(STRETCH, layer:size() - at)
+    local near, mark = math.min(at + NEAR, size - 1), layer:u8(at)
+    local found = at
+    while mark == 0 and found < near do found, mark = found + 1, layer:u8(found + 1) end
     if mark ~= 0 then
-      if place(filter, mark, math.floor(at / slots), i) then layer:set_u8(at, 0) end
-      at, budget = at + 1, budget - 1
-    elseif layer:count_bits(8 * at, 8 * stretch) == 0 then
-      at, budget = at + stretch, budget - 1
+      local bucket = math.floor(found / slots)
+      for j = 1, i - 1 do
+        if not older[j] then older[j], sizes[j] = filter:buffer(j), filter:buffer(j):size() end
+        local free = scan(older[j], sizes[j], slots, 0, mark, bucket)
+        if free then
+          older[j]:set_u8(free, mark)
+          layer:set_u8(found, 0)
+          break
+        end
+      end
+      at, budget = found + 1, budget - 1
+    elseif layer:count_bits(8 * at, 8 * math.min(STRETCH, size - at)) == 0 then
+      at, budget = math.min(at + STRETCH, size), budget - 1
     else
       at = math.floor(layer:next_bit(8 * at) / 8)
     end
@@ -284,15 +304,16 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, item)
     local filter, count = Cuckoo.find(key), 0
-    local mark, bucket = hash(item)
-    for i = 1, filter and filter.layers or 0 do
+    if not filter then return 0 end
+    local slots, mark, bucket = filter.slots, hash(item)
+    local other = alternate(mark, bucket)
+    for i = 1, filter.layers do
       local layer = filter:buffer(i)
-      for _ = 1, 2 do -- as in RedisBloom, a bucket that is its own alternate counts twice
-        local first = bucket * filter.slots % layer:size()
-        for at = first, first + filter.slots - 1 do
-          if layer:u8(at) == mark then count = count + 1 end
-        end
-        bucket = alternate(mark, bucket)
+      local size = layer:size()
+      local first, second = bucket * slots % size, other * slots % size
+      for slot = 0, slots - 1 do -- as in RedisBloom, a bucket that is its own alternate counts twice
+        if layer:u8(first + slot) == mark then count = count + 1 end
+        if layer:u8(second + slot) == mark then count = count + 1 end
       end
     end
     return count
