@@ -81,18 +81,20 @@ local function find(top, item, mark)
 end
 
 -- A tie moves the entry down only in the first step. That decides which of two equal items is expelled.
-local function sift_down(heap, start)
-  local at, size, count = start, heap:size(), heap:u32(start + COUNT)
+local function sift_down(heap, start, count)
+  local at, size, mark, name = start, heap:size(), heap:u32(start), heap:u32(start + NAME)
   while 2 * at + ENTRY < size do
     local child = 2 * at + ENTRY
-    if child + ENTRY < size and heap:u32(child + ENTRY + COUNT) < heap:u32(child + COUNT) then child = child + ENTRY end
     local lower = heap:u32(child + COUNT)
-    if lower > count or lower == count and at ~= start then return end
-    local mark, name = heap:u32(at), heap:u32(at + NAME)
+    if child + ENTRY < size then
+      local right = heap:u32(child + ENTRY + COUNT)
+      if right < lower then child, lower = child + ENTRY, right end
+    end
+    if lower > count or lower == count and at ~= start then break end
     set_entry(heap, at, heap:u32(child), lower, heap:u32(child + NAME))
-    set_entry(heap, child, mark, count, name)
     at = child
   end
+  if at ~= start then set_entry(heap, at, mark, count, name) end
 end
 
 -- Each of `tries` lowers another item's count with the probability decay^count. Returns the new count and, if that
@@ -137,7 +139,7 @@ local function add(top, item, increment)
     expelled = item_at(top, 0)
     put(top, 0, mark, highest, item)
   end
-  sift_down(heap, at or 0)
+  sift_down(heap, at or 0, highest)
   return expelled or module.null
 end
 
@@ -190,7 +192,7 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, items)
     local top = open(key)
-    for i, item in ipairs(items) do items[i] = find(top, item, murmur2(item, SEED)) ~= nil end
+    for i = 1, #items do items[i] = find(top, items[i], murmur2(items[i], SEED)) ~= nil end
     return items
   end,
 }
@@ -201,13 +203,15 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, items)
     local top = open(key)
-    for i, item in ipairs(items) do
+    local buckets, width, depth = top:buffer(BUCKETS), top.width, top.depth
+    for i = 1, #items do
+      local item = items[i]
       local mark, highest = murmur2(item, SEED), 0
-      local least = find(top, item, mark) and top:buffer(HEAP):u32(COUNT) or 0
-      for row = 0, top.depth - 1 do
-        local count, owner = top:buffer(BUCKETS):u64((row * top.width + murmur2(item, row) % top.width) * 8)
-        if owner == mark and count >= least then highest = math.max(highest, count) end
+      for row = 0, depth - 1 do
+        local at = (row * width + murmur2(item, row) % width) * 8
+        if buckets:u32(at) == mark then highest = math.max(highest, buckets:u32(at + COUNT)) end
       end
+      if highest > 0 and highest < top:buffer(HEAP):u32(COUNT) and find(top, item, mark) then highest = 0 end
       items[i] = highest
     end
     return items
@@ -220,15 +224,16 @@ module.command{
   flags = {'no-writes'},
   errors = {syntax = 'WITHCOUNT keyword expected'},
   callback = function(key, with_count)
-    local top, entries, counts, reply = open(key), {}, {}, {}
-    for at = 0, top.k * ENTRY - 1, ENTRY do
-      local count = top:buffer(HEAP):u32(at + COUNT)
-      if count > 0 then entries[#entries + 1], counts[at] = at, count end
-    end
-    table.sort(entries, function(a, b) return counts[a] > counts[b] or counts[a] == counts[b] and a < b end)
-    for _, at in ipairs(entries) do
-      reply[#reply + 1] = item_at(top, at)
-      if with_count then reply[#reply + 1] = counts[at] end
+    local top, reply, n = open(key), {}, 0
+    local heap, k = top:buffer(HEAP), top.k
+    local negated, names = module.array('f64', k), module.array('u32', k)
+    for i = 1, k do negated[i], names[i] = -heap:u32((i - 1) * ENTRY + COUNT), heap:u32((i - 1) * ENTRY + NAME) end
+    negated, names = negated:sort(names):list(), names:list()
+    for i = 1, k do
+      local count = -negated[i]
+      if count == 0 then break end
+      reply[n + 1], n = top:buffer(names[i]):read(), n + 1
+      if with_count then reply[n + 1], n = count, n + 1 end
     end
     return reply
   end,
