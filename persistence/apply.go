@@ -108,7 +108,7 @@ func (a *applier) over() bool {
 
 // due reports whether the active buffer should be flushed now.
 func (a *applier) due() bool {
-	return a.number > a.applied && (a.active.size >= a.capacity || a.asked > a.applied)
+	return a.number > a.applied && (a.active.size >= a.capacity || a.active.patched >= maxEdits || a.asked > a.applied)
 }
 
 // ask requests a flush of the commits up to number. Another caller may already wait for a later one, which the buffer has not got yet.

@@ -15,13 +15,11 @@
 //
 // # The write buffer
 //
-// A row that is still in the write buffer is logged as a delta (delta.go). For a compact collection of 1 KB or more, the engine computes
-// that delta itself, from undo's copy (engine/patch.go). The batch and the write buffer then get only this patch. That needs a single
-// server without an archive, and no commit in flight.
+// A commit may patch a row. The buffer applies the patch if it has the row, and otherwise leaves it to Pebble (patch.go).
 //
-// The buffer is flushed when it is full or the WAL needs to reuse a file. Commits wait if 32 MB of new rows or two WAL files accumulate
-// during one flush. A flush that does not fit on the disk is not written. Later commits join its buffer until deletions have made it small
-// enough.
+// The buffer is flushed when it is full, has taken many patches, or the WAL needs to reuse a file. Commits wait if 32 MB of new rows or two
+// WAL files accumulate during one flush. A flush that does not fit on the disk is not written. Later commits join its buffer until
+// deletions have made it small enough.
 //
 // # Compaction
 //
@@ -48,6 +46,8 @@
 //   - A manifest above MaxManifestFileSize is rotated once its edits have added or removed more tables than the store has. Excise drops
 //     whole tables in one edit, without a record that older releases cannot read (manifest_trim.go).
 //   - The encoding of a batch (package batchrepr) is stable. WAL records, Raft entries and the archive use it.
+//   - A merge calls Finish with includesBase unless an older version of the row may exist. Its oldest value is then the row or an
+//     operand, and its result becomes a plain row. The merger's name must be that in the store's files.
 //   - Logger.Fatalf must not return, or Pebble reports a lost write as successful.
 //   - Compact takes every table that overlaps the range, and in level 0 also those that overlap these. It does not wait 30 s
 //     after a failure, as Pebble's own compactions do.

@@ -28,8 +28,13 @@ import (
 // operandFlag follows the mark in an operand. A reference has the first byte of its number there, which is 0.
 const operandFlag = 0xff
 
+// maxEdits is after how many edits the write buffer is flushed, even if they have not filled it. A start replays that many in about as
+// much time as a WAL file of whole rows.
+const maxEdits = 4 << 20
+
 // patch applies an edit to a row, or adds it to the row's edits.
 func (w *writeBuffer) patch(row *batchRow) (err error) {
+	w.patched++
 	slot := *w.slot(row.key, row.hash)
 	if slot == 0 {
 		w.put(row, false)

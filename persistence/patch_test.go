@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/tests/testutil/crashfs"
 	"github.com/evald/evald/tests/testutil/enginetest"
 	"github.com/evald/evald/tests/testutil/testseed"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // patchRun writes random rows and patches to a store, and to a model of it.
@@ -122,6 +123,18 @@ func TestPatchedRowsSurviveEverything(t *testing.T) {
 		r.check("the store", r.s)
 		mustClose(t, r.s)
 	}
+}
+
+func TestManyEditsCauseAFlush(t *testing.T) {
+	o := testOptions(t, vfs.NewMem())
+	o.MemTableSize, o.LogBytes = 64<<20, 64<<20
+	s := mustOpen(t, o)
+	defer mustClose(t, s)
+	w := s.Batch().(engine.PatchWriter)
+	w.Set([]byte("p\x00\x00\x00\x00"), nil)
+	w.Patch([]byte("p"), append([]byte{8}, bytes.Repeat(rowpatch.AppendWrite(nil, 0, []byte("x")), maxEdits)...))
+	s.Commit(1)
+	testwait.For(t, "the flush", func() bool { return s.Metrics().Flushes > 0 })
 }
 
 // A compaction that does not reach the row leaves one operand.

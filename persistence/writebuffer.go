@@ -70,7 +70,8 @@ type writeBuffer struct {
 	size    int // bytes of memory
 	pool    *pagePool
 
-	edits []byte // scratch: the keys and edits of a group of pages
+	patched int    // edits that it has taken
+	edits   []byte // scratch: the keys and edits of a group of pages
 
 	// Range deletes are resolved by the flush. A row is dead if a range covers it whose index is at least its record's count.
 	ranges []keyRange
