@@ -120,7 +120,15 @@ func appendInlinePrefix(dst []byte, id uint64, n int) []byte {
 func findInline(b []byte, id uint64) (at, from, to int) {
 	for at = typeHeader(b).size(); at < len(b); at = to {
 		var found uint64
-		if found, from, to = inlineRecord(b, at); found == id {
+		switch { // every access to a small value comes here
+		case b[at]|b[at+1] < 0x80:
+			found, from, to = uint64(b[at]), at+2, at+2+int(b[at+1])
+		case b[at]|b[at+2] < 0x80:
+			found, from, to = uint64(b[at]), at+3, at+3+int(b[at+1]&0x7f)+int(b[at+2])<<7
+		default:
+			found, from, to = inlineRecord(b, at)
+		}
+		if found == id {
 			return at, from, to
 		} else if found > id {
 			break
@@ -165,6 +173,24 @@ func (db *DB) ModuleForUpdate(key []byte, typeName string) (ModuleValue, error) 
 	return m, m.checkType(typeName)
 }
 
+// Open is Module or ModuleForUpdate without a copy of the result. After an error m is as it was.
+func (m *ModuleValue) Open(db *DB, key []byte, typeName string, update bool) error {
+	var e entry
+	if update {
+		e = db.findWrite(key)
+	} else {
+		e = db.findRead(key)
+	}
+	found := ModuleValue{o: db.moduleObject(e)}
+	found.v.e = e
+	if err := found.checkType(typeName); err != nil {
+		return err
+	}
+	*m = ModuleValue{}
+	m.v.db, m.v.key, m.v.e, m.o = db, key, e, found.o
+	return nil
+}
+
 // Refresh looks the key up again, without noting an access.
 func (m *ModuleValue) Refresh(typeName string) error {
 	if db := m.v.db; db != nil {
@@ -174,11 +200,15 @@ func (m *ModuleValue) Refresh(typeName string) error {
 }
 
 func (db *DB) moduleAt(key []byte, e entry) ModuleValue {
-	m := ModuleValue{v: value{db: db, key: key, e: e}}
-	if e != nil && entryKind(e) == kindModuleBig {
-		m.o = db.ks.objects.at(entryObject(e)).v.(*moduleObject)
+	return ModuleValue{v: value{db: db, key: key, e: e}, o: db.moduleObject(e)}
+}
+
+// moduleObject returns nil unless e, which may be nil, is a module's value that is not inline.
+func (db *DB) moduleObject(e entry) *moduleObject {
+	if e == nil || entryKind(e) != kindModuleBig {
+		return nil
 	}
-	return m
+	return db.ks.objects.at(entryObject(e)).v.(*moduleObject)
 }
 
 func (m *ModuleValue) checkType(name string) error {

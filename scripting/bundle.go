@@ -163,6 +163,7 @@ func (ld *loader) loadBundled(b *library, c *lua.Call) error {
 	}
 	for i, own := range b.commands {
 		own.callback, own.merge, own.signature = lib.commands[i].callback, lib.commands[i].merge, lib.commands[i].signature
+		own.prepared = nil
 	}
 	b.proto, b.keeps, b.exports = lib.proto, lib.keeps, lib.exports
 	if b.parts == nil && lib.exports.IsTable() {

@@ -63,11 +63,12 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 func (u *run) takeArgs(c *lua.Call) bool {
 	argv, text := slices.Grow(u.argv, c.N())[:c.N()], u.text[:0]
 	for i := range argv {
+		if b, ok := c.Text(i + 1); ok {
+			argv[i] = b
+			continue
+		}
 		v, from := c.Arg(i+1), len(text)
 		switch {
-		case v.IsString():
-			argv[i] = v.Bytes()
-			continue
 		case v.IsNumber():
 			n := v.Number()
 			if n == 0 {

@@ -48,9 +48,6 @@ func (cs *callbacks) openEvents() {
 
 var _ lua.Record = (*event)(nil)
 
-// SetField leaves the refusal to __newindex.
-func (e *event) SetField(_, _ lua.Value) bool { return false }
-
 // Field implements lua.Record, for the fields that need no memory.
 func (e *event) Field(name lua.Value) (lua.Value, bool) {
 	switch field := name.Str(); {

@@ -16,6 +16,9 @@ const maxReplyDepth = 7000
 // reply writes a value that a script returned, by Redis's rules.
 func (r *Runtime) reply(out command.Reply, v lua.Value, depth int) {
 	switch {
+	case v.IsNumber():
+		r.room(0)
+		out.Int(truncate(v.Number()))
 	case v.IsString():
 		r.replyBulk(out, v.Bytes())
 	case v.IsTable():
@@ -32,8 +35,6 @@ func (r *Runtime) reply(out command.Reply, v lua.Value, depth int) {
 
 func (r *Runtime) replySimple(out command.Reply, v lua.Value) {
 	switch {
-	case v.IsNumber():
-		out.Int(truncate(v.Number()))
 	case v.IsInt64():
 		out.Int(v.Int64())
 	case v.IsBool():

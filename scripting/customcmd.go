@@ -23,6 +23,7 @@ type customCommand struct {
 	signature *signature.Signature // nil unless it is a module's
 	merge     lua.Value            // nil unless it runs on all shards
 	fifo      bool                 // see command.Block.Roles
+	prepared  *module.Command      // nil before its first call
 }
 
 // isSub reports whether it is a subcommand, which is in the command table as a part of its container.

@@ -14,8 +14,11 @@ import (
 
 // bind prepares a frame for a call of cmd. The memory limit must be held. The error is a reply.
 func (ms *modules) bind(f *module.Frame, c *command.Ctx, cmd *customCommand) error {
-	err := ms.api.Bind(f, c, module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge, FIFO: cmd.fifo,
-		ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0})
+	if cmd.prepared == nil {
+		cmd.prepared = &module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge, FIFO: cmd.fifo,
+			ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0}
+	}
+	err := ms.api.Bind(f, c, cmd.prepared)
 	if err == nil && !cmd.merge.IsNil() {
 		return ms.prepareMerge(f, c)
 	}

@@ -61,9 +61,6 @@ type measurement struct {
 
 // measure begins to measure the run if it is due.
 func (p *profile) measure(now int64) measurement {
-	if p == nil {
-		return measurement{}
-	}
 	if p.runs++; now < p.after || p.skip {
 		p.skip = false
 		return measurement{}

@@ -18,12 +18,16 @@ type savepoint struct {
 	messages int // Options.Mark
 }
 
-func (vm *interpreter) savepoint() savepoint {
-	save := savepoint{data: vm.opt.KS.Savepoint()}
+func (vm *interpreter) savepoint() (save savepoint) {
+	vm.setSavepoint(&save)
+	return save
+}
+
+func (vm *interpreter) setSavepoint(save *savepoint) {
+	save.data, save.messages = vm.opt.KS.Savepoint(), 0
 	if vm.opt.Mark != nil {
 		save.messages = vm.opt.Mark()
 	}
-	return save
 }
 
 func (vm *interpreter) rollbackTo(save savepoint) {

@@ -81,13 +81,11 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	r.deferIfSlow(st)
 	u := &r.run
 	u.active, u.name, u.flags, u.function, u.explain = true, name, l.flags, false, false
-	u.script = command.Script{
-		ReadOnly:   readOnly || l.flags&flagNoWrites != 0,
-		AllowOOM:   l.flags&flagAllowOOM != 0 || !c.Env.OutOfMemory,
-		Drains:     l.flags&flagAllowOOM != 0,
-		AnyCommand: r.AnyCommand,
-		AnySlot:    l.flags&(flagCompat|flagCrossSlot) != 0,
-	}
+	u.script = command.Script{} // a literal with the fields would be built on the stack and then copied
+	u.script.ReadOnly = readOnly || l.flags&flagNoWrites != 0
+	u.script.Drains = l.flags&flagAllowOOM != 0
+	u.script.AllowOOM = u.script.Drains || !c.Env.OutOfMemory
+	u.script.AnyCommand, u.script.AnySlot = r.AnyCommand, l.flags&(flagCompat|flagCrossSlot) != 0
 	u.killed, u.steps, u.calls, u.yields, u.depth, u.owned = false, 0, 0, 0, 0, nil
 	u.caller, u.out, u.args, u.stats = c, c.Reply, c.Args, st
 	x := &u.ctx
@@ -116,26 +114,25 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	}
 	// Every script that may write runs under undo: SCRIPT KILL FORCE and redis.rollback may need it.
 	if u.saved = !u.script.ReadOnly && !r.withoutUndo; u.saved {
-		u.save = r.savepoint()
+		r.setSavepoint(&u.save)
 	}
 	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), replyDraft{}
 	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
 	u.maxMemory, u.laps, u.starved = lower(r.Limits.MaxMemory, l.maxMemory), 0, false
-	afford := r.afford
+	budget := &r.budget
+	budget.Afford = r.afford
 	if c.KS.Replaying { // a primary has accepted the command
-		u.maxRuntime, u.maxMemory, afford = 0, 0, nil
+		u.maxRuntime, u.maxMemory, budget.Afford = 0, 0, nil
 	}
 	u.exact = int(u.maxMemory / 2)
-	budget := lua.Budget{OnSlice: r.onSlice, OnLap: r.onLap, Afford: afford, Rest: r.opt.Rest, Memory: u.maxMemory}
-	if r.numSuspended > 0 { // a conflict may end the run half way, and would leave the hooks
-		p = nil
+	u.measured = measurement{}
+	if p != nil && r.numSuspended == 0 { // else a conflict may end the run half way, and would leave the hooks
+		if u.measured = p.measure(u.began); u.measured.profile != nil {
+			u.slice = 1 // see HookLines
+		}
 	}
-	if u.measured = p.measure(u.began); u.measured.profile != nil {
-		u.slice = 1 // see HookLines
-	}
-	budget.Slice = u.slice
-	r.state.SetBudget(budget)
-	r.state.BeginRun()
+	budget.Slice, budget.Memory = u.slice, u.maxMemory
+	r.state.BeginRun(budget)
 }
 
 // lower returns the lower of two limits. 0 means no limit.

@@ -138,8 +138,7 @@ type Runtime struct {
 	busiest      busiest
 	viewer       viewer
 
-	onSlice      func() error
-	onLap        func() func()
+	budget       lua.Budget // of the latest run
 	afford       func(int64, bool) (bool, func())
 	onResult     func(c *lua.Call)
 	errorHandler lua.Value
@@ -149,10 +148,10 @@ type Runtime struct {
 // New returns a runtime. Commands declares its commands.
 func New(o Options) *Runtime {
 	r := &Runtime{Limits: DefaultLimits(), interpreter: interpreter{opt: o, state: lua.New()}, scripts: newCache(), libs: newLibraries()}
-	r.onSlice, r.onResult = r.slice, r.deliver
+	r.budget, r.onResult = lua.Budget{OnSlice: r.slice, Rest: o.Rest}, r.deliver
 	o.Env.Unmetered, o.KS.OnRestInTriggers = r.unmetered, r.stopOvertime
 	if o.OnLap != nil {
-		r.onLap = func() func() {
+		r.budget.OnLap = func() func() {
 			r.run.laps++
 			return o.OnLap(r.run.maxMemory, r.run.laps == 1)
 		}

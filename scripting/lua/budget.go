@@ -40,14 +40,19 @@ const DefaultSlice = 20000
 const noMemoryLimit = 1 << 60
 
 // SetBudget installs b for the runs that follow.
-func (s *State) SetBudget(b Budget) {
-	if b.Slice <= 0 {
-		b.Slice = DefaultSlice
+func (s *State) SetBudget(b Budget) { s.setBudget(&b) }
+
+// setBudget copies the fields one by one, because a wider load would wait for the caller's stores to b.
+func (s *State) setBudget(b *Budget) {
+	own := &s.budget
+	own.OnSlice, own.OnLap, own.Afford, own.Rest = b.OnSlice, b.OnLap, b.Afford, b.Rest
+	own.Slice, own.Memory, s.noCompiling = b.Slice, b.Memory, ""
+	if own.Slice <= 0 {
+		own.Slice = DefaultSlice
 	}
-	if b.Memory <= 0 {
-		b.Memory = noMemoryLimit
+	if own.Memory <= 0 {
+		own.Memory = noMemoryLimit
 	}
-	s.budget, s.noCompiling = b, ""
 	s.refill()
 }
 

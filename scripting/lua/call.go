@@ -2,6 +2,8 @@ package lua
 
 // Calls: entering functions, protected calls, returning results, and running Lua from Go.
 
+import "unsafe"
+
 // Functions that the interpreter carries out itself, because they must not take a Go frame.
 const (
 	specialNone = iota
@@ -267,13 +269,53 @@ func (t *Thread) callNative(f *native, fn, n, results int, flags uint8) {
 	t.s.nativeStart = t.s.bytes
 	nres := f.fn(&t.call)
 	t.s.closeViews()
-	if nres == 1 && results == 1 && flags == 0 { // the usual call from Lua: nothing of postCall applies
-		t.stack[fn] = t.stack[t.top-1]
-		t.top = fn + 1
-		t.depth--
-		return
-	}
 	t.postCall(t.top-nres, nres)
+}
+
+// callFromLua carries out the call instruction i for f, a native that is not special.
+func (t *Thread) callFromLua(f *Value, i uint64) {
+	if t.isPlainNative(f) {
+		t.opNative(f.native(), &t.ci[t.depth], i)
+	} else {
+		t.opCall(i)
+	}
+}
+
+// opNative is callNative for the call instruction i in the frame ci. The slice has steps left, and the call stack has room.
+//
+//go:noinline
+func (t *Thread) opNative(f *native, ci *callInfo, i uint64) {
+	fn := ci.base + int(operandA(i)/uint64(valueSize))
+	top := fn + int(operandB(i))
+	if operandB(i) == 0 {
+		top = t.top
+	}
+	t.reserveTo(top + nativeSlots)
+	t.depth++
+	ci = (*callInfo)(unsafe.Add(unsafe.Pointer(ci), unsafe.Sizeof(callInfo{})))
+	ci.cl, ci.fn, ci.base, ci.results, ci.tailCalls, ci.flags = nil, fn, fn+1, int32(operandC(i))-1, 0, 0
+	t.top, t.call.base, t.call.n = top, fn+1, top-fn-1
+	t.s.nativeStart = t.s.bytes
+	n := f.fn(&t.call)
+	t.s.closeViews()
+	t.depth--
+	t.moveResults(fn, t.top-n, n, int(operandC(i))-1)
+}
+
+// moveResults moves n values from first down to dst, and adjusts them to the number that the caller wants, which may be multipleResults.
+func (t *Thread) moveResults(dst, first, n, wanted int) {
+	if wanted < 0 {
+		wanted = n
+	}
+	stack := unsafe.Pointer(unsafe.SliceData(t.stack))
+	for j := range wanted {
+		if to := register(stack, dst+j); j < n {
+			*to = *register(stack, first+j)
+		} else {
+			to.n = tagNil
+		}
+	}
+	t.top = dst + wanted
 }
 
 // postCall ends the running function. Its n results start at stack index first, and move to where the caller
@@ -284,21 +326,7 @@ func (t *Thread) postCall(first, n int) (fresh bool) {
 		ci := &t.ci[t.depth]
 		t.depth--
 		dst := ci.fn
-		if n == 1 {
-			t.stack[dst] = t.stack[first]
-		} else if n == 2 {
-			t.stack[dst], t.stack[dst+1] = t.stack[first], t.stack[first+1]
-		} else if first != dst {
-			copy(t.stack[dst:dst+n], t.stack[first:first+n])
-		}
-		if ci.results >= 0 {
-			for i := n; i < int(ci.results); i++ {
-				t.stack[dst+i] = Nil
-			}
-			t.top = dst + int(ci.results)
-		} else {
-			t.top = dst + n
-		}
+		t.moveResults(dst, first, n, int(ci.results))
 		if ci.flags&callBoundary != 0 {
 			s.nC--
 		}

@@ -264,7 +264,7 @@ func (t *Thread) stepCall(f *Value, i uint64) bool {
 	}
 	t.s.steps--
 	if !t.hasIntrinsic(f, i) {
-		t.opCall(i)
+		t.callFromLua(f, i)
 		return true
 	}
 	if first := at(unsafe.Pointer(f), uint64(valueSize)); f.native().intrinsic >= jit.Get && first.n == tagUserdata {

@@ -115,7 +115,7 @@ func newLoopHost(mode Compile, eager bool) *loopHost {
 			if !ok || at < 0 || c.N() != 2 {
 				c.Errorf("out of range")
 			}
-			return c.Return1(Number(x))
+			return c.Return1(x)
 		}
 		h.SetField(methods, name, h.NewNative(name, access))
 		h.SetField(methods, "set_"+name, h.NewNative(name, access))

@@ -16,8 +16,8 @@
 // # Running
 //
 //	p, err := s.Load(source, "@user_script")   // once per script; a *SyntaxError has Redis's text
-//	s.SetBudget(lua.Budget{Memory: 256 << 20, OnSlice: func() error { ... }})
-//	s.BeginRun()                        // allocations from here on count for the run
+//	budget := lua.Budget{Memory: 256 << 20, OnSlice: func() error { ... }}
+//	s.BeginRun(&budget)                 // allocations from here on count for the run
 //	keys := s.NewTable(len(names), 0)   // a new table for every run
 //	keys.SetInt(s, 1, s.NewString(name))
 //	s.SetGlobal("KEYS", lua.TableValue(keys))

@@ -184,6 +184,21 @@ func upperBytes(b []byte) {
 
 // appendFloat appends f by %e, %E, %f, %g or %G.
 func (spec *formatSpec) appendFloat(dst []byte, f float64) []byte {
+	if i := int64(f); float64(i) == f && i != 0 && spec.showsAsInteger(f) {
+		return strconv.AppendInt(dst, i, 10)
+	}
+	return spec.appendAnyFloat(dst, f)
+}
+
+// showsAsInteger reports whether the whole number f has the text of %d. Scripts use %.0f and %.17g to avoid the exponent of tostring.
+func (spec *formatSpec) showsAsInteger(f float64) bool {
+	if spec.width > 0 || spec.plus || spec.space || spec.alt || math.Abs(f) >= 1e18 {
+		return false
+	}
+	return spec.verb == 'f' && spec.precision == 0 || spec.verb == 'g' && math.Abs(f) < math.Pow10(spec.precision)
+}
+
+func (spec *formatSpec) appendAnyFloat(dst []byte, f float64) []byte {
 	var scratch [maxFormatItem]byte
 	upper := spec.verb < 'a'
 	sign := spec.sign(math.Signbit(f))

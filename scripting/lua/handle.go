@@ -8,11 +8,9 @@ import "unsafe"
 type Record interface {
 	// Field returns what __index would for a string. It must not raise an error: if it declines, __index runs.
 	Field(name Value) (Value, bool)
-	// SetField is the same for __newindex.
-	SetField(name, v Value) bool
 }
 
-// Sequence is Record for whole numbers as keys.
+// Sequence is Record for whole numbers as keys, and for __newindex too.
 type Sequence interface {
 	Element(i int) (Value, bool)
 	SetElement(i int, v Value) bool
@@ -44,6 +42,9 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	s.ids++
 	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
+	if u.structure, _ = host.(Structure); u.structure != nil {
+		u.fields = u.structure.Fields()
+	}
 	u.memory, _ = host.(Memory)
 	u.sequence, _ = host.(Sequence)
 	if u.viewer, _ = host.(viewer); u.viewer != nil {
@@ -66,7 +67,9 @@ func (v Value) Host() any {
 func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
 	u, r, ok := at(base, operandB(i)).userdata(), Nil, false
 	if uint8(i) == fastGetField {
-		if u.record != nil {
+		if u.fields != nil {
+			r, ok = t.s.getField(u, at(k, operandC(i)).string())
+		} else if u.record != nil {
 			r, ok = u.record.Field(*at(k, operandC(i)))
 		}
 	} else if f := at(base, operandC(i)).Number(); u.sequence != nil && float64(int(f)) == f { // other types read as NaN
@@ -88,8 +91,7 @@ func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
 		from = k
 	}
 	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
-		ok = u.record != nil && u.record.SetField(*at(k, operandB(i)), x)
-		t.s.closeViews()
+		ok = u.fields != nil && t.s.setField(u, at(k, operandB(i)).string(), x)
 	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
 		ok = t.s.setElement(u, int(f), x)
 	}

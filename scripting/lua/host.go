@@ -80,7 +80,11 @@ func (s *State) Settle() {
 }
 
 // Work draws n steps. It may stop the run.
-func (s *State) Work(n int) { s.work(n) }
+func (s *State) Work(n int) {
+	if s.steps -= int64(n); s.steps <= 0 {
+		s.work(0)
+	}
+}
 
 // AppendBytes is append(dst, src...) in pieces. dst must have room for src.
 func (s *State) AppendBytes(dst, src []byte) []byte {

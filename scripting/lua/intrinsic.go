@@ -64,53 +64,58 @@ func (t *Thread) hasIntrinsic(f *Value, i uint64) bool {
 //
 //go:noinline
 func (t *Thread) opIntrinsic(f *Value, i uint64) {
-	fn, n := t.arguments(i)
+	n := int(operandB(i)) - 1
+	if n < 0 {
+		_, n = t.arguments(i)
+	}
 	// The registers above the arguments exist (stackSlack), and n says whether they count.
-	a, b := at(unsafe.Pointer(f), uint64(valueSize)), at(unsafe.Pointer(f), 2*uint64(valueSize))
-	x, y := a.Number(), b.Number()
-	op, ok := f.native().intrinsic, false
-	switch {
+	args := (*[3]Value)(unsafe.Add(unsafe.Pointer(f), valueSize))
+	a, b := &args[0], &args[1]
+	r, ok := Nil, false
+	switch op := f.native().intrinsic; {
+	case op == jit.Shortcut:
+		r, ok = f.native().shortcut(n, *a, *b)
+	case op >= jit.Get:
+		offset := int(uint32(int64(b.Number()))) // other types read as NaN
+		if n < 2 || a.n != tagUserdata || a.userdata().memory == nil || float64(offset) != b.Number() {
+			break
+		}
+		if op < jit.Set {
+			r, ok = t.s.peek(a.userdata(), jit.Element(op-jit.Get), offset)
+		} else if n == 3 && operandC(i) == 1 && args[2].n > maxTag { // a statement
+			ok = t.s.poke(a.userdata(), jit.Element(op-jit.Set), offset, args[2].Number())
+		}
 	case op <= jit.Ror && n == 2 && a.n > maxTag && b.n > maxTag:
-		t.top = fn + 1
-		f.n = ^math.Float64bits(op.Apply(x, y))
-		return
+		r.n, ok = ^math.Float64bits(op.Apply(a.Number(), b.Number())), true
 	case op == jit.ToNumber && a.n == tagString:
 		if n == 1 && a.string().size <= longNumber {
+			var x float64
 			x, ok = parseNumber(a.Bytes())
+			r = Number(x)
 		}
 	case op <= jit.ToNumber:
+		x := a.Number()
 		ok = op.Takes(n) && a.n > maxTag && (n == 1 || b.n > maxTag) && (op != jit.Sqrt || x >= 0)
-		x = op.Apply(x, y)
+		x = op.Apply(x, b.Number())
 		for more := 3; more <= n && ok; more++ {
-			x, ok = op.Apply(x, t.stack[fn+more].Number()), t.stack[fn+more].IsNumber()
+			next := register(unsafe.Pointer(f), more)
+			x, ok = op.Apply(x, next.Number()), next.IsNumber()
 		}
-	case op == jit.Byte: // y is NaN unless b is a number
-		ok = n == 2 && a.n == tagString && y >= 1 && y <= float64(a.string().size)
-		if ok {
-			x = float64(a.Bytes()[int(y)-1])
+		r = Number(x)
+	case op == jit.Byte:
+		if y := b.Number(); n == 2 && a.n == tagString && y >= 1 && y <= float64(a.string().size) { // y is NaN unless b is a number
+			r, ok = Int(int(a.Bytes()[int(y)-1])), true
 		}
 	case op == jit.Type:
-		if name := t.s.typeNames[a.Kind()]; n == 1 && !name.IsNil() {
-			*f, t.top = name, fn+1
-			return
-		}
-	case op == jit.Shortcut:
-		if r, ok := f.native().shortcut(n, *a, *b); ok {
-			*f, t.top = r, fn+1
-			return
-		}
-	case op < jit.Get || n < 2 || a.n != tagUserdata || a.userdata().memory == nil || float64(uint32(int64(y))) != y:
-	case op < jit.Set:
-		x, ok = t.s.peek(a.userdata(), jit.Element(op-jit.Get), int(y))
-	case n == 3 && operandC(i) == 1: // a statement
-		if v := t.stack[fn+3]; v.n > maxTag && t.s.poke(a.userdata(), jit.Element(op-jit.Set), int(y), v.Number()) {
-			t.top = fn
-			return
-		}
+		r = t.s.typeNames[a.Kind()]
+		ok = n == 1 && !r.IsNil()
 	}
 	if !ok {
-		t.opCall(i)
+		t.callFromLua(f, i)
 		return
 	}
-	f.n, t.top = Number(x).n, fn+1
+	*f = r
+	if operandC(i) == 0 {
+		t.top = t.registerIndex(operandA(i)) + 1
+	}
 }

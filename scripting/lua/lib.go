@@ -54,8 +54,10 @@ func (l *library) forget() {
 	if l.changed {
 		l.json, l.changed = defaultJSONConfig(), false
 	}
-	clear(l.values[:max(len(l.values), l.deepest)])
-	l.deepest = 0
+	if used := max(len(l.values), l.deepest); used > 0 {
+		clear(l.values[:used])
+		l.deepest = 0
+	}
 	if cap(l.values) > maxKeptValues {
 		l.values = nil
 	}

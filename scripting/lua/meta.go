@@ -356,6 +356,27 @@ func (t *Thread) concatError(end int) {
 	t.typeError(t.stack[slot], slot, "concatenate")
 }
 
+// joinShort is concat for strings with a short result. It returns nil for other parts.
+func (s *State) joinShort(parts []Value) *String {
+	size := 0
+	for i := range parts {
+		if parts[i].n != tagString {
+			return nil
+		}
+		size += parts[i].string().size
+	}
+	if size > pieceSize || parts[len(parts)-1].string().size == 0 {
+		return nil
+	}
+	s.steps -= int64(size >> 6)
+	str := s.makeString(size)
+	dst := str.bytes()
+	for i := range parts {
+		dst = dst[copy(dst, parts[i].Bytes()):]
+	}
+	return str
+}
+
 // join concatenates strings and numbers.
 func (t *Thread) join(parts []Value) Value {
 	var scratch [128]byte

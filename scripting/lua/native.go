@@ -55,6 +55,14 @@ func (c *Call) Arg(i int) Value {
 	return c.t.stack[c.base+i-1].clean()
 }
 
+// Text returns the bytes of argument i if it is a string. i must not exceed N.
+func (c *Call) Text(i int) ([]byte, bool) {
+	if v := &c.t.stack[c.base+i-1]; v.n == tagString {
+		return v.Bytes(), true
+	}
+	return nil, false
+}
+
 // Wanted reports whether the caller uses a result. A call that is a statement does not.
 func (c *Call) Wanted() bool { return c.t.ci[c.t.depth].results != 0 }
 

@@ -43,8 +43,14 @@ func ParseNumber(b []byte) (float64, bool) { return parseNumber(b) }
 // strtod, with white space allowed around the number, and the text ends at the first NUL byte. Numbers may be
 // decimal, hexadecimal (with fraction and p exponent), inf or nan.
 func parseNumber(b []byte) (float64, bool) {
-	if n := len(b); n > 0 && n <= 18 && isDigits(b) {
-		return smallUint(b), true
+	if len(b) > 0 && len(b) <= 18 {
+		n, i := int64(0), 0
+		for ; i < len(b) && isDigit(b[i]); i++ {
+			n = n*10 + int64(b[i]-'0')
+		}
+		if i == len(b) {
+			return float64(n), true
+		}
 	}
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
@@ -222,14 +228,6 @@ func smallUint(b []byte) float64 {
 	return float64(n)
 }
 
-func isDigits(b []byte) bool {
-	for _, c := range b {
-		if !isDigit(c) {
-			return false
-		}
-	}
-	return true
-}
 
 func hasPrefixFold(b []byte, lower string) bool {
 	if len(b) < len(lower) {

@@ -167,8 +167,13 @@ func (p *slicePool[T]) end(kept bool) {
 	for ; p.used != 0; p.used &= p.used - 1 {
 		class := uint(bits.TrailingZeros8(p.used)) % sliceClasses
 		c := &p.classes[class]
+		var zero T
 		for i := 0; i < c.taken && !kept; i++ {
-			clear(unsafe.Slice(c.objects[i], 1<<class))
+			if s := unsafe.Slice(c.objects[i], 1<<class); class <= 1 { // clear costs three calls
+				s[0], s[len(s)-1] = zero, zero
+			} else {
+				clear(s)
+			}
 		}
 		c.rewind(kept)
 	}

@@ -27,10 +27,10 @@ func (s *State) mainClosure(p *Proto) *closure {
 	return p.main
 }
 
-// BeginRun starts a run before Run is called. So allocations from here on count for the run, such as the
-// tables of its arguments. Run does it itself if BeginRun was not called.
-func (s *State) BeginRun() {
-	s.refill()
+// BeginRun is SetBudget, and starts a run before Run is called. So allocations from here on count for the run, such as the
+// tables of its arguments. Run starts it itself if BeginRun was not called.
+func (s *State) BeginRun(b *Budget) {
+	s.setBudget(b)
 	s.begun = true
 }
 
@@ -59,9 +59,11 @@ func (s *State) enter(f Value, results func(c *Call), args []Value) (err *Error)
 	defer s.leave(&err)
 	s.Settle() // the arguments may have been too large
 	t.reserve(len(args) + 1)
-	t.stack[t.top] = f
-	copy(t.stack[t.top+1:], args)
 	fn := t.top
+	t.stack[fn] = f
+	for i := range args { // copy costs more for a few values with pointers
+		t.stack[fn+1+i] = args[i]
+	}
 	t.top += len(args) + 1
 	if first := s.first; first != nil {
 		s.first = nil

@@ -247,6 +247,10 @@ func (t *Thread) opNewTable(i uint64) {
 func (t *Thread) opConcat(i uint64) {
 	base := t.ci[t.depth].base
 	b, c := base+int(operandB(i)), base+int(operandC(i))
+	if str := t.s.joinShort(t.stack[b : c+1]); str != nil {
+		t.stack[base+int(operandA(i)/uint64(valueSize))] = str.value()
+		return
+	}
 	t.concat(c+1, c-b+1)
 	t.stack[base+int(operandA(i)/uint64(valueSize))] = t.stack[b]
 }
@@ -335,6 +339,11 @@ func (t *Thread) arguments(i uint64) (fn, n int) {
 	return fn, n
 }
 
+// isPlainNative reports whether a call of f, whose step has been counted, can go to opNative.
+func (t *Thread) isPlainNative(f *Value) bool {
+	return f.n == tagNative && f.native().special == specialNone && t.s.steps > 0 && t.depth+1 < len(t.ci)
+}
+
 // opCall carries out a call that the loop in run does not. yields reports whether the coroutine yields.
 //
 //go:noinline
@@ -368,10 +377,14 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 // else as usual, and the return instruction that follows returns the results.
 //
 //go:noinline
-func (t *Thread) opTailCall(i uint64) (yields bool) {
+func (t *Thread) opTailCall(f *Value, ci *callInfo, i uint64) (yields bool) {
 	s := t.s
-	if f := &t.stack[t.registerIndex(operandA(i))]; t.hasIntrinsic(f, i) {
+	if t.hasIntrinsic(f, i) {
 		t.opIntrinsic(f, i)
+		return false
+	}
+	if t.isPlainNative(f) {
+		t.opNative(f.native(), ci, i)
 		return false
 	}
 	if s.steps <= 0 {
@@ -488,12 +501,13 @@ func (t *Thread) opVararg(i uint64) {
 
 // tailCall replaces the running function by the one at fn with n arguments.
 func (t *Thread) tailCall(f *closure, fn, n int) {
-	ci := t.ci[t.depth]
+	ci := &t.ci[t.depth]
+	dst, tailCalls := ci.fn, ci.tailCalls
 	t.closeUpvalues(ci.base)
-	copy(t.stack[ci.fn:ci.fn+n+1], t.stack[fn:fn+n+1])
+	t.moveResults(dst, fn, n+1, multipleResults)
 	t.depth--
-	t.enterLua(f, ci.fn, n, int(ci.results), ci.flags)
-	t.ci[t.depth].tailCalls = ci.tailCalls + 1
+	t.enterLua(f, dst, n, int(ci.results), ci.flags)
+	t.ci[t.depth].tailCalls = tailCalls + 1
 }
 
 // opTableLen is # of a table whose border must be searched.

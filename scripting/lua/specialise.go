@@ -38,6 +38,8 @@ const (
 	fastDivK
 	fastMod
 	fastModK
+	fastSubKR // the left operand is a constant
+	fastDivKR
 	fastPow
 	fastUnm
 	fastNot
@@ -250,7 +252,7 @@ func smallIndex(k Value) (int, bool) {
 
 func (p *Proto) specialiseArith(i instruction) uint64 {
 	if isConstant(i.b()) {
-		return makeFast(fastSlow, 0, 0, 0, 0)
+		return p.specialiseConstantFirst(i)
 	}
 	if !isConstant(i.c()) {
 		op := fastPow
@@ -263,6 +265,23 @@ func (p *Proto) specialiseArith(i instruction) uint64 {
 		return makeFast(fastSlow, 0, 0, 0, 0)
 	}
 	return makeFast(fastAddK+(i.op()-opAdd)*2, 0, offset(i.a()), offset(i.b()), offset(constantIndex(i.c())))
+}
+
+// specialiseConstantFirst swaps the operands of + and *. A metamethod gets them in their order, because the slow path reads p.code.
+func (p *Proto) specialiseConstantFirst(i instruction) uint64 {
+	if k := constantIndex(i.b()); p.k[k].n > maxTag && !isConstant(i.c()) {
+		switch a, b, c := offset(i.a()), offset(k), offset(i.c()); i.op() {
+		case opAdd:
+			return makeFast(fastAddK, 0, a, c, b)
+		case opMul:
+			return makeFast(fastMulK, 0, a, c, b)
+		case opSub:
+			return makeFast(fastSubKR, 0, a, b, c)
+		case opDiv:
+			return makeFast(fastDivKR, 0, a, b, c)
+		}
+	}
+	return makeFast(fastSlow, 0, 0, 0, 0)
 }
 
 func (p *Proto) specialiseCompare(pc int, i instruction) uint64 {

@@ -18,6 +18,7 @@ type State struct {
 	compiles Compile // what runs as machine code
 	compiler *compiler
 	views    []*userdata // those whose view is open
+	closings uint64      // counts the calls of closeViews; see Fields
 
 	globals    *Table
 	stringMeta *Table
@@ -141,6 +142,13 @@ func (s *State) NewText(b string) Value {
 	if len(b) == 0 {
 		s.chargeString(0)
 		return emptyString.value()
+	}
+	if size := stringSize(len(b)); len(b) <= pieceSize && size <= s.bytes { // arguments and replies, without further calls
+		if str := s.reuse.string(len(b)); str != nil {
+			s.bytes -= size
+			copy(str.bytes(), b)
+			return str.value()
+		}
 	}
 	str := s.makeString(len(b))
 	s.copyBytes(str.bytes(), unsafe.Slice(unsafe.StringData(b), len(b)))

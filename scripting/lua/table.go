@@ -198,6 +198,9 @@ func (t *Table) Get(key Value) Value { return *t.find(key) }
 // GetInt returns t[i] without metamethods.
 func (t *Table) GetInt(i int) Value { return *t.findInt(int64(i)) }
 
+// Array returns the elements from 1 on that need no lookup. Some may be nil. The slice is valid until t changes.
+func (t *Table) Array() []Value { return unsafe.Slice((*Value)(t.arr), t.asize) }
+
 // GetStr returns t[key] without metamethods.
 func (t *Table) GetStr(key string) Value { return *t.findText(key) }
 
@@ -213,6 +216,10 @@ func (t *Table) Set(s *State, key, v Value) {
 // SetInt makes t[i] = v without metamethods. It raises an error if t is read-only.
 func (t *Table) SetInt(s *State, i int, v Value) {
 	t.checkWritable(s)
+	if uint(i-1) < uint(t.asize) {
+		*t.slot(uint32(i - 1)) = v.clean()
+		return
+	}
 	t.setInt(s, int64(i), v)
 }
 

@@ -28,9 +28,14 @@ func (s *State) openView(u *userdata) *jit.View {
 }
 
 func (s *State) closeViews() {
-	if len(s.views) == 0 {
-		return
+	s.closings++
+	if len(s.views) > 0 {
+		s.closeListedViews()
 	}
+}
+
+//go:noinline
+func (s *State) closeListedViews() {
 	for i, u := range s.views {
 		u.view, s.views[i] = jit.View{Element: u.view.Element}, nil
 	}
@@ -49,15 +54,15 @@ func (s *State) wrote(u *userdata, element int) {
 }
 
 // peek is buffer:u8(at) and its relatives.
-func (s *State) peek(u *userdata, e jit.Element, at int) (float64, bool) {
+func (s *State) peek(u *userdata, e jit.Element, at int) (Value, bool) {
 	b := unsafe.Slice((*byte)(u.view.Base), u.view.Len)
 	if len(b) == 0 { // opening the view would not pay for a single access
 		b = u.memory.Peek()
 	}
 	if at > len(b)-e.Size() {
-		return 0, false
+		return Nil, false
 	}
-	return e.Load(unsafe.Pointer(&b[at])), true
+	return Number(e.Load(unsafe.Pointer(&b[at]))), true
 }
 
 // poke is buffer:set_u8(at, x) and its relatives.

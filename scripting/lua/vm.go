@@ -14,6 +14,10 @@ import (
 
 func at(base unsafe.Pointer, off uint64) *Value { return (*Value)(unsafe.Add(base, uintptr(off))) }
 
+func register(stack unsafe.Pointer, index int) *Value {
+	return (*Value)(unsafe.Add(stack, index*int(valueSize)))
+}
+
 func operandA(i uint64) uint64 { return uint64(uint16(i >> 16)) }
 func operandB(i uint64) uint64 { return uint64(uint16(i >> 32)) }
 func operandC(i uint64) uint64 { return i >> 48 }
@@ -110,6 +114,23 @@ func (t *Thread) run() (yielded bool) {
 				if n.val.n != tagNil || o.meta == nil {
 					*at(base, operandA(i)) = n.val
 					continue
+				}
+			} else if tv.n == tagUserdata { // a module's value
+				if f := tv.userdata().fields; f != nil && f.openAt == s.closings {
+					key := at(k, operandC(i)).string()
+					n := f.Offsets.hashPosition(key.hash)
+					for n.key.p != unsafe.Pointer(key) {
+						if n.next == 0 {
+							goto getSlow
+						}
+						n = n.nextNode()
+					}
+					if offset := int(n.val.Number()); offset+fieldSize <= f.size {
+						if x := *(*float64)(unsafe.Add(f.base, offset)); x == x {
+							at(base, operandA(i)).n = ^math.Float64bits(x)
+							continue
+						}
+					}
 				}
 			}
 			goto getSlow
@@ -293,6 +314,12 @@ func (t *Thread) run() (yielded bool) {
 				continue
 			}
 			goto slow
+		case fastSubKR:
+			if c := at(base, operandC(i)); c.n > maxTag {
+				at(base, operandA(i)).n = ^math.Float64bits(at(k, operandB(i)).Number() - c.Number())
+				continue
+			}
+			goto slow
 		case fastMul:
 			if b, c := at(base, operandB(i)), at(base, operandC(i)); b.n > maxTag && c.n > maxTag {
 				at(base, operandA(i)).n = ^math.Float64bits(b.Number() * c.Number())
@@ -314,6 +341,12 @@ func (t *Thread) run() (yielded bool) {
 		case fastDivK:
 			if b := at(base, operandB(i)); b.n > maxTag {
 				at(base, operandA(i)).n = ^math.Float64bits(b.Number() / at(k, operandC(i)).Number())
+				continue
+			}
+			goto slow
+		case fastDivKR:
+			if c := at(base, operandC(i)); c.n > maxTag {
+				at(base, operandA(i)).n = ^math.Float64bits(at(k, operandB(i)).Number() / c.Number())
 				continue
 			}
 			goto slow
@@ -551,6 +584,10 @@ func (t *Thread) run() (yielded bool) {
 				t.opIntrinsic(ra, i)
 				goto reload
 			}
+			if t.isPlainNative(ra) {
+				t.opNative(ra.native(), ci, i)
+				goto reload
+			}
 			if t.opCall(i) {
 				return true
 			}
@@ -558,7 +595,7 @@ func (t *Thread) run() (yielded bool) {
 		case fastTailCall:
 			ci.pc = pc
 			s.steps--
-			if t.opTailCall(i) {
+			if t.opTailCall(at(base, operandA(i)), ci, i) {
 				return true
 			}
 			goto reload
@@ -584,8 +621,8 @@ func (t *Thread) run() (yielded bool) {
 				base = unsafe.Add(unsafe.Pointer(unsafe.SliceData(t.stack)), ci.base*int(valueSize))
 				continue
 			}
-			if uint8(i) == fastReturn1 && ci.flags == callFresh && ci.results == 1 && (t.open == nil || t.open.index() < ci.base) {
-				*(*Value)(unsafe.Add(base, (ci.fn-ci.base)*int(valueSize))) = *at(base, operandA(i)) // a callback of sort or gsub
+			if uint8(i) == fastReturn1 && ci.flags == callFresh && ci.results <= 1 && (t.open == nil || t.open.index() < ci.base) {
+				*register(base, ci.fn-ci.base) = *at(base, operandA(i)) // to the host, or from a callback of sort or gsub
 				t.top = ci.fn + 1
 				t.depth--
 				return false
@@ -621,6 +658,12 @@ func (t *Thread) run() (yielded bool) {
 			}
 			goto backEdge
 		case fastForPrep:
+			ra, step := at(base, operandA(i)), at(base, operandA(i)+2*uint64(valueSize))
+			if ra.n > maxTag && at(base, operandA(i)+uint64(valueSize)).n > maxTag && step.n > maxTag {
+				ra.n = ^math.Float64bits(ra.Number() - step.Number())
+				pc = jumpBy(pc, operandWide(i))
+				continue
+			}
 			ci.pc = pc
 			t.opForPrep(i)
 			goto reload

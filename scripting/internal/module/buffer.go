@@ -125,7 +125,7 @@ func (b *bufferHandle) Peek() []byte {
 	if h == nil {
 		return b.bytes
 	}
-	if h.frame != h.vm.run.Frames.Top || h.stamp != h.vm.stamp() || !h.m.Exists() {
+	if !h.current() {
 		return nil
 	}
 	return h.m.Buffer(b.id)

@@ -28,7 +28,7 @@ type Type struct {
 	library          Library // nil without upgrade
 	fields           []string
 	fieldTypes       []fieldType
-	names            []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
+	offsets          *lua.Table // of the fields that hold numbers, by name
 	upgrade, wake    lua.Value
 	load, save, copy lua.Value
 	rdbVersion       int
@@ -89,7 +89,7 @@ func (hs *API) declareType(c *lua.Call, lib Library, m *Module) int {
 	if !t.upgrade.IsNil() { // otherwise a reused handle would keep a deleted library alive
 		t.library = lib
 	}
-	t.declareFields(d)
+	t.declareFields(hs.state, d)
 	t.ModuleType = engine.ModuleType{Name: d.Text("name"), Version: d.Version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.Require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := hs.env.Table.Codecs()[t.Name] // Go code trusts its buffers

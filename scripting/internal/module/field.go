@@ -23,8 +23,9 @@ const (
 )
 
 // declareFields reads the fields of module.type: names, each with an optional type after a colon.
-func (t *Type) declareFields(d luaarg.Declaration) {
+func (t *Type) declareFields(s *lua.State, d luaarg.Declaration) {
 	list := d.Get("fields", lua.KindTable).Table()
+	t.offsets = s.NewTable(0, 0)
 	if list == nil {
 		return
 	}
@@ -37,9 +38,12 @@ func (t *Type) declareFields(d luaarg.Declaration) {
 		if typed {
 			i := slices.Index([]string{"number", "string", "int64"}, typeName)
 			d.Require(i >= 0, "field "+name+" must have the type number, string or int64")
-			typ, v = fieldType(i), lua.Nil
+			typ = fieldType(i)
 		}
-		t.fields, t.fieldTypes, t.names = append(t.fields, name), append(t.fieldTypes, typ), append(t.names, v)
+		if typ == numberField {
+			t.offsets.SetStr(s, name, lua.Int(len(t.fields)*fieldBytes))
+		}
+		t.fields, t.fieldTypes = append(t.fields, name), append(t.fieldTypes, typ)
 	})
 	d.Require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
 		"buffer and delete are methods, and cannot be fields")
@@ -63,41 +67,29 @@ func fieldBits(b []byte, at int) uint64 {
 
 func fieldAt(b []byte, at int) lua.Value { return lua.Number(math.Float64frombits(fieldBits(b, at))) }
 
-// quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
-func (h *valueHandle) quickOffset(name lua.Value) int {
-	if h.frame == h.vm.run.Frames.Top && h.stamp == h.vm.stamp() && h.m.Exists() {
-		for i, field := range h.typ.names {
-			if lua.Same(field, name) {
-				return i * fieldBytes
-			}
-		}
-		for i, field := range h.typ.names { // another library has its own copy of the name
-			if lua.RawEqual(field, name) {
-				return i * fieldBytes
-			}
-		}
-	}
-	return -1
+// current reports whether live would return the value as it is.
+func (h *valueHandle) current() bool {
+	return h.frame == h.vm.run.Frames.Top && h.stamp == h.vm.stamp() && h.m.Exists()
 }
 
-// Field implements lua.Record.
-func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
-	if at := h.quickOffset(name); at >= 0 {
-		return fieldAt(h.m.Buffer(0), at), true
+// Fields implements lua.Structure.
+func (h *valueHandle) Fields() *lua.Fields { return &h.fields }
+
+// PeekFields implements lua.Structure.
+func (h *valueHandle) PeekFields() ([]byte, bool) {
+	if !h.current() {
+		return nil, false
 	}
-	return lua.Nil, false
+	return h.m.Buffer(0), true
 }
 
-// SetField implements lua.Record. It leaves the checks of limits to setField.
-func (h *valueHandle) SetField(name, v lua.Value) bool {
-	at := h.quickOffset(name)
-	if at < 0 || !h.writable || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
-		at+fieldBytes > len(h.m.Buffer(0)) {
-		return false
+// PokeField implements lua.Structure. It leaves the checks of limits to setField.
+func (h *valueHandle) PokeField(at int) []byte {
+	if !h.writable || !h.current() || h.frame.unsettled >= settleAfter {
+		return nil
 	}
-	h.store(at, math.Float64bits(v.Number()))
 	h.wroteQuickly()
-	return true
+	return h.m.Edit(0, at, at+fieldBytes)
 }
 
 // wroteQuickly accounts for a small change that the VM has made without a native.
@@ -106,10 +98,6 @@ func (h *valueHandle) wroteQuickly() {
 	if h.key != nil {
 		h.vm.run.Script.Wrote = true
 	}
-}
-
-func (h *valueHandle) store(at int, bits uint64) {
-	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], bits)
 }
 
 func (hs *API) getField(c *lua.Call) int {
@@ -159,7 +147,7 @@ func (hs *API) setField(c *lua.Call) int {
 	if len(m.Buffer(0)) < at+fieldBytes {
 		m.Resize(0, len(h.typ.fields)*fieldBytes)
 	}
-	h.store(at, bits)
+	binary.LittleEndian.PutUint64(m.Edit(0, at, at+fieldBytes)[at:], bits)
 	hs.wrote(c, fieldBytes)
 	return 0
 }

@@ -17,14 +17,13 @@ import (
 // Frames and their handles are reused.
 type Frame struct {
 	outer, inner *Frame
-	Cmd          Command       // zero in an RDB callback and with inScript
+	Cmd          *Command      // noCommand in an RDB callback and with inScript
 	inScript     bool          // it belongs to a function, trigger or job
 	Scattered    bool          // every shard runs this call, and the replies are merged
 	Parts        []reply.Value // those replies, if only their merge remains
 	spec         *command.Spec // with argv, the call whose permissions apply; nil in a trigger or job
 	argv         [][]byte
 	Proto        int
-	places       []signature.Place
 	Args         []lua.Value
 	keys         []frameKey // those that the syntax declares
 	undeclared   map[keyInDB]*frameKey
@@ -41,7 +40,12 @@ type Command struct {
 	Signature                          *signature.Signature
 	Callback, Merge                    lua.Value
 	ReadOnly, AllowOOM, Blocking, FIFO bool
+
+	matched signature.Matched // of its latest call
 }
+
+// noCommand never changes.
+var noCommand Command
 
 // Frames is the stack of a run's frames. Preemption saves and restores it with the run.
 type Frames struct {
@@ -67,7 +71,7 @@ func (u *Frames) Push() *Frame {
 		next = &u.Top.inner
 	}
 	if *next == nil {
-		*next = &Frame{outer: u.Top}
+		*next = &Frame{outer: u.Top, Cmd: &noCommand}
 	}
 	if u.Top != nil {
 		(*next).grown = u.Top.grown
@@ -80,10 +84,15 @@ func (u *Frames) Push() *Frame {
 func (u *Frames) Pop(kept bool) {
 	f := u.Top
 	for _, h := range f.values[:f.opened] {
-		h.frame, h.key, h.opened, h.m = nil, nil, nil, engine.ModuleValue{}
+		h.frame, h.key, h.opened, h.m, h.fields = nil, nil, nil, engine.ModuleValue{}, lua.Fields{}
 	}
-	clear(f.Args)
-	clear(f.keys)
+	for i := 0; i < len(f.Args); i++ { //nolint:intrange // it would become a call of clear, which costs more for a few pointers
+		f.Args[i] = lua.Nil
+	}
+	for i := range f.keys {
+		k := &f.keys[i]
+		k.name, k.text, k.db, k.value = nil, lua.Nil, nil, nil
+	}
 	if kept || len(f.keys)+len(f.undeclared) > maxKeptHandles {
 		f.values, f.keys = nil, nil
 	}
@@ -91,18 +100,20 @@ func (u *Frames) Pop(kept bool) {
 	if f.Blocked {
 		f.blocking = blocking{}
 	}
-	f.Cmd, f.inScript, f.Scattered, f.spec, f.argv, f.undeclared = Command{}, false, false, nil, nil, nil
+	f.Cmd, f.inScript, f.Scattered, f.spec, f.argv, f.undeclared = &noCommand, false, false, nil, nil, nil
 	f.Parts, f.budget, u.Top = nil, command.Budget{}, f.outer
 }
 
 // Bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.
-func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
+func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) error {
 	f.Cmd, f.spec, f.argv, f.Proto = cmd, c.Spec, c.Args, c.Reply.Proto()
-	if f.places, err = f.Cmd.Signature.Match(f.places, c.Args); err != nil {
+	sig := cmd.Signature
+	places, err := sig.Rematch(&cmd.matched, c.Args)
+	if err != nil {
 		return err
 	}
-	for i, place := range f.places[:len(f.Cmd.Signature.Params)] {
-		p, v := &f.Cmd.Signature.Params[i], lua.Nil
+	for i := range sig.Params {
+		p, place, v := &sig.Params[i], &places[i], lua.Nil
 		switch {
 		case p.Type == signature.Count:
 			continue
@@ -110,16 +121,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 			v = lua.Bool(place.N > 0)
 		case place.N == 0:
 		case p.List:
-			list := hs.state.NewTable(place.N, 0)
-			j := 0
-			for at := range f.Cmd.Signature.Args(f.places, i) {
-				if v, err = hs.bindOne(f, i, c.Args[at]); err != nil {
-					break
-				}
-				j++
-				list.SetInt(hs.state, j, v)
-			}
-			v = lua.TableValue(list)
+			v, err = hs.bindList(f, i, places)
 		default:
 			v, err = hs.bindOne(f, i, c.Args[place.At])
 		}
@@ -131,8 +133,22 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 	return nil
 }
 
+func (hs *API) bindList(f *Frame, param int, places []signature.Place) (lua.Value, error) {
+	list, n := hs.state.NewTable(places[param].N, 0), 0
+	for at := range f.Cmd.Signature.Args(places, param) {
+		v, err := hs.bindOne(f, param, f.argv[at])
+		if err != nil {
+			return lua.Nil, err
+		}
+		n++
+		list.SetInt(hs.state, n, v)
+	}
+	return lua.TableValue(list), nil
+}
+
 func (hs *API) bindOne(f *Frame, param int, arg []byte) (lua.Value, error) {
-	switch p := &f.Cmd.Signature.Params[param]; p.Type {
+	p := &f.Cmd.Signature.Params[param]
+	switch p.Type {
 	case signature.Integer, signature.Number, signature.Double:
 		n, err := f.Cmd.Signature.Number(p, arg)
 		return lua.Number(n), err
@@ -142,13 +158,17 @@ func (hs *API) bindOne(f *Frame, param int, arg []byte) (lua.Value, error) {
 	case signature.Enum, signature.Choice:
 		word, err := f.Cmd.Signature.Word(p, arg)
 		return hs.state.NewText(word), err
-	case signature.Key, signature.ReadKey, signature.WriteKey:
-		f.keys = append(f.keys, frameKey{name: arg, db: hs.run.Ctx.DB, param: param, writable: p.Type != signature.ReadKey && !f.Cmd.ReadOnly})
 	}
 	if !hs.state.Room(len(arg)) {
 		return lua.Nil, command.Error(TextMemory)
 	}
-	return hs.state.NewString(arg), nil
+	text := hs.state.NewString(arg)
+	if p.Type != signature.String {
+		f.keys = append(f.keys, frameKey{})
+		k := &f.keys[len(f.keys)-1]
+		k.name, k.text, k.db, k.param, k.writable = arg, text, hs.run.Ctx.DB, param, p.Type != signature.ReadKey && !f.Cmd.ReadOnly
+	}
+	return text, nil
 }
 
 // InCommand reports whether the innermost running code is a module's command.

@@ -14,6 +14,7 @@ import (
 // frameKey is a key that a frame may read.
 type frameKey struct {
 	name       []byte
+	text       lua.Value // the name as the callback gets it, if it is declared
 	db         *engine.DB
 	param      int // its index in the signature, if it is declared
 	writable   bool
@@ -51,6 +52,13 @@ func newValueAccess() *valueAccess {
 
 // keyFrame returns the frame in which keys are opened. A function, trigger or job gets one at its first use.
 func (hs *API) keyFrame(c *lua.Call) *Frame {
+	if f := hs.run.Frames.Top; f != nil && f.Cmd.Signature != nil {
+		return f
+	}
+	return hs.scriptFrame(c)
+}
+
+func (hs *API) scriptFrame(c *lua.Call) *Frame {
 	u := hs.run.Frames
 	if u.Top == nil && hs.host.Loading() == nil {
 		if caller, byClient := hs.host.Caller(); caller != nil {
@@ -61,14 +69,21 @@ func (hs *API) keyFrame(c *lua.Call) *Frame {
 			}
 		}
 	}
-	if u.Top == nil || u.Top.Cmd.Signature == nil && !u.Top.inScript {
+	if u.Top == nil || !u.Top.inScript {
 		c.Errorf("keys can only be opened by a command, function, trigger or timer")
 	}
 	return u.Top
 }
 
 // key returns the key that argument i names, or raises an error. Of a key that was declared twice, it prefers a writable use.
-func (hs *API) key(c *lua.Call, f *Frame, i int) (found *frameKey) {
+func (hs *API) key(c *lua.Call, f *Frame, i int) *frameKey {
+	if len(f.keys) == 1 && lua.Same(f.keys[0].text, c.Arg(i)) {
+		return &f.keys[0]
+	}
+	return hs.findKey(c, f, i)
+}
+
+func (hs *API) findKey(c *lua.Call, f *Frame, i int) (found *frameKey) {
 	name := c.CheckBytes(i)
 	db := hs.run.Ctx.DB
 	if len(f.keys) <= maxKeptHandles {

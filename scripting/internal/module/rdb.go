@@ -46,7 +46,7 @@ func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec 
 func (k *luaCodec) run(size int, yield func(bytes int), body func(hs *API, c *lua.Call, h *valueHandle)) error {
 	return k.isolate(size, yield, func(hs *API, c *lua.Call, t *Type) {
 		h := hs.newValueHandle(hs.run.Frames.Top)
-		h.typ = t
+		h.setType(t)
 		body(hs, c, h)
 	})
 }

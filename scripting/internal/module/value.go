@@ -33,6 +33,7 @@ type valueHandle struct {
 	stamp    uint64 // API.stamp when m was looked up
 	writable bool
 	self     lua.Value
+	fields   lua.Fields
 
 	buffers, maps, vectors []lua.Value             // handles by id, of the low ones
 	complete               map[byte]*vectors.Index // by set, for links in rdb.save
@@ -92,22 +93,30 @@ func (hs *API) lookUp(c *lua.Call, t *Type) (*valueHandle, error) {
 	if k.value == nil {
 		k.value = hs.newValueHandle(f)
 	}
-	var m engine.ModuleValue
-	var err error
-	if k.writable {
-		m, err = k.db.ModuleForUpdate(k.name, t.Name)
-	} else {
-		m, err = k.db.Module(k.name, t.Name)
-	}
-	if hs.host.Taping() {
-		m, err = hs.host.TapeValue(c, k.db, k.name, t.ModuleType, m, err)
-	}
 	h := k.value
+	var err error
+	if hs.host.Taping() {
+		err = hs.openTaped(c, k, t)
+	} else {
+		err = h.m.Open(k.db, k.name, t.Name, k.writable)
+	}
 	if err == nil {
-		h.key, h.opened, h.typ, h.m, h.stamp, h.writable = k.name, k, t, m, hs.stamp(), k.writable
+		h.key, h.opened, h.stamp, h.writable = k.name, k, hs.stamp(), k.writable
+		h.setType(t)
 	}
 	return h, err
 }
+
+func (hs *API) openTaped(c *lua.Call, k *frameKey, t *Type) error {
+	var m engine.ModuleValue
+	err := m.Open(k.db, k.name, t.Name, k.writable)
+	if m, err = hs.host.TapeValue(c, k.db, k.name, t.ModuleType, m, err); err == nil {
+		k.value.m = m
+	}
+	return err
+}
+
+func (h *valueHandle) setType(t *Type) { h.typ, h.fields.Offsets = t, t.offsets }
 
 // openValue is Type.open(key) if strict is set, else Type.find(key).
 func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
@@ -120,7 +129,9 @@ func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
 	case !h.m.Exists():
 		return c.Return1(lua.Nil)
 	}
-	hs.upgrade(c, h)
+	if h.m.Version() != t.Version {
+		hs.upgrade(c, h)
+	}
 	return c.Return1(h.self)
 }
 

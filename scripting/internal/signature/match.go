@@ -37,12 +37,39 @@ func (s *Signature) Args(places []Place, i int) iter.Seq[int] {
 
 // Match returns the Place of each parameter in args, which begin with the command's name. It reuses dst. The error is a reply.
 func (s *Signature) Match(dst []Place, args [][]byte) ([]Place, error) {
-	m := matcher{s, args, s.words, append(dst[:0], make([]Place, len(s.Params))...)}
-	err := m.sequence(s.nodes)
+	places, _, err := s.match(dst, args)
+	return places, err
+}
+
+// Matched is the result of an earlier call of Rematch. The zero value is ready for use.
+type Matched struct {
+	places []Place
+	args   int // every call with so many arguments has these places; 0: they depended on the text of an argument
+}
+
+// Rematch is Match, but skips the work if the last result still holds. The places are valid until the next use of last.
+func (s *Signature) Rematch(last *Matched, args [][]byte) ([]Place, error) {
+	if len(args) == last.args {
+		return last.places, nil
+	}
+	places, read, err := s.match(last.places, args)
+	last.places, last.args = places, 0
+	if cap(places) > 2*maxParams { // every command would keep its longest call's
+		last.places = nil
+	} else if err == nil && !read {
+		last.args = len(args)
+	}
+	return places, err
+}
+
+func (s *Signature) match(dst []Place, args [][]byte) (places []Place, read bool, err error) {
+	var m matcher // a literal would be built on the stack and then copied
+	m.s, m.args, m.at, m.places = s, args, s.words, append(dst[:0], make([]Place, len(s.Params))...)
+	err = m.sequence(s.nodes)
 	if err == nil && m.at != len(args) {
 		err = m.syntaxError()
 	}
-	return m.places, err
+	return m.places, m.read, err
 }
 
 type matcher struct {
@@ -50,6 +77,7 @@ type matcher struct {
 	args   [][]byte
 	at     int
 	places []Place
+	read   bool // it has looked at the text of an argument
 }
 
 func (m *matcher) syntaxError() error { return m.s.fail("syntax", command.ErrSyntax) }
@@ -58,6 +86,7 @@ func (m *matcher) arityError() error  { return m.s.fail("arity", command.WrongAr
 // find returns the index of argument at among words, or -1.
 func (m *matcher) find(words []string, at int) int {
 	for i := 0; i < len(words) && at < len(m.args); i++ {
+		m.read = true
 		if command.EqualFold(m.args[at], words[i]) {
 			return i
 		}
@@ -119,6 +148,7 @@ func (m *matcher) group(n *node) error {
 func (m *matcher) values(n *node) error {
 	count := 1
 	if n.counted {
+		m.read = true
 		given, ok := command.ParseInt(m.args[m.at-1])
 		if name := m.s.Params[n.first-1].Name; !ok || given < 1 {
 			return m.s.fail(name, command.Error("ERR "+name+" must be a positive integer"))
