@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
+	"github.com/evald/evald/internal/digits"
 )
 
 // EqualFold reports whether b is the word s in upper or lower case. Only ASCII letters have a case here.
@@ -57,6 +58,9 @@ func ParseInt(b []byte) (int64, bool) { return decimal.ParseInt(b) }
 func ParseFloat(b []byte) (float64, bool) {
 	if n, ok := ParseInt(b); ok && n > -1<<53 && n < 1<<53 {
 		return float64(n), true
+	}
+	if f, ok := digits.ParseFraction(b); ok {
+		return f, true
 	}
 	if len(b) == 0 {
 		return 0, false

@@ -1,11 +1,10 @@
 package command
 
 import (
-	"strconv"
-
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/hll"
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/internal/digits"
 )
 
 // Mode says where a call comes from.
@@ -158,4 +157,4 @@ type Env struct {
 func (c *Ctx) Notify(class engine.EventClass, name string, key []byte) { c.DB.Notify(class, name, key) }
 
 // ReplyDecimal replies n as a string, without allocating.
-func (c *Ctx) ReplyDecimal(n int64) { c.Reply.Bulk(strconv.AppendInt(c.scratch[:0], n, 10)) }
+func (c *Ctx) ReplyDecimal(n int64) { c.Reply.Bulk(digits.AppendInt(c.scratch[:0], n)) }

@@ -5,24 +5,29 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+
+	"github.com/evald/evald/internal/digits"
 )
 
 // Append appends the text of a score, or of a number that a script passes to redis.call. Integers up to
 // 2^62 are printed in full. Others get the shortest digits that read back as f, in the layout of Redis 7.2
-// and later. Earlier versions print 17 digits.
+// and later. Earlier versions print 17 digits. It may overwrite unused capacity.
 func Append(dst []byte, f float64) []byte {
 	switch {
 	case f >= -1<<62 && f <= 1<<62 && f == math.Trunc(f):
 		if f == 0 && math.Signbit(f) {
 			return append(dst, "-0"...)
 		}
-		return strconv.AppendInt(dst, int64(f), 10)
+		return digits.AppendInt(dst, int64(f))
 	case math.IsInf(f, 1):
 		return append(dst, "inf"...)
 	case math.IsInf(f, -1):
 		return append(dst, "-inf"...)
 	case math.IsNaN(f):
 		return append(dst, "nan"...)
+	}
+	if text, ok := digits.AppendFraction(dst, f); ok {
+		return text
 	}
 	return appendShortest(dst, f)
 }

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"math"
 	"strconv"
+
+	"github.com/evald/evald/internal/digits"
 )
 
 // formatSpec is one conversion: %[flags][width][.precision]verb.
@@ -131,7 +133,7 @@ func (spec *formatSpec) sign(negative bool) string {
 // appendInt appends i by %d or %i.
 func (spec *formatSpec) appendInt(dst []byte, i int64) []byte {
 	if spec.plain {
-		return strconv.AppendInt(dst, i, 10)
+		return digits.AppendInt(dst, i)
 	}
 	u := uint64(i)
 	if i < 0 {
@@ -185,7 +187,7 @@ func upperBytes(b []byte) {
 // appendFloat appends f by %e, %E, %f, %g or %G.
 func (spec *formatSpec) appendFloat(dst []byte, f float64) []byte {
 	if i := int64(f); float64(i) == f && i != 0 && spec.showsAsInteger(f) {
-		return strconv.AppendInt(dst, i, 10)
+		return digits.AppendInt(dst, i)
 	}
 	return spec.appendAnyFloat(dst, f)
 }

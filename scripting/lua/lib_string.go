@@ -5,7 +5,8 @@ package lua
 import (
 	"bytes"
 	"math"
-	"strconv"
+
+	"github.com/evald/evald/internal/digits"
 )
 
 // openString registers the library and returns the metatable of strings.
@@ -167,7 +168,7 @@ func stringFormat(c *Call) int {
 	if i, ok := integerItem(c, format); ok {
 		c.Steps(4)
 		var scratch [24]byte
-		return c.Return1(c.NewString(strconv.AppendInt(scratch[:0], i, 10)))
+		return c.Return1(c.NewString(digits.AppendInt(scratch[:0], i)))
 	}
 	out := newBuffer(c)
 	arg := 1

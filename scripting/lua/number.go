@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"unsafe"
+
+	"github.com/evald/evald/internal/digits"
 )
 
 // formatNumber appends f as C printf("%.14g") writes it, which is what tostring and .. show.
@@ -15,7 +17,10 @@ func formatNumber(dst []byte, f float64) []byte {
 		if i == 0 && math.Signbit(f) {
 			return append(dst, '-', '0')
 		}
-		return strconv.AppendInt(dst, i, 10)
+		return digits.AppendInt(dst, i)
+	}
+	if text, ok := digits.AppendFraction(dst, f); ok {
+		return text
 	}
 	if !isFinite(f) {
 		return appendNonFinite(dst, f)
@@ -50,6 +55,9 @@ func parseNumber(b []byte) (float64, bool) {
 		}
 		if i == len(b) {
 			return float64(n), true
+		}
+		if f, ok := digits.ParseFraction(b); ok {
+			return f, true
 		}
 	}
 	if i := bytes.IndexByte(b, 0); i >= 0 {
@@ -227,7 +235,6 @@ func smallUint(b []byte) float64 {
 	}
 	return float64(n)
 }
-
 
 func hasPrefixFold(b []byte, lower string) bool {
 	if len(b) < len(lower) {

@@ -6,6 +6,7 @@ import (
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/double"
 	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/digits"
 )
 
 // Writer writes replies as the client gets them: it implements command.Reply and appends to Buf. The zero
@@ -45,7 +46,7 @@ func (w *Writer) header(c byte, n int) {
 		w.Buf = append(w.Buf, c, byte('0'+n), '\r', '\n')
 		return
 	}
-	w.Buf = append(strconv.AppendInt(append(w.Buf, c), int64(n), 10), '\r', '\n')
+	w.Buf = append(digits.AppendInt(append(w.Buf, c), int64(n)), '\r', '\n')
 }
 
 // line writes a reply of one line. A line break would end it early, and becomes a space.
