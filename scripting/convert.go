@@ -74,6 +74,11 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 		return
 	}
 	n := &r.values
+	if key, v := t.OnlyField(); v.IsNumber() && lua.Same(key, n.double) { // lists have many of these
+		r.room(0)
+		out.Double(v.Number())
+		return
+	}
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
 		if !r.run.frames.InCommand() || out == r.run.out { // else a script gets it, and has not failed
@@ -126,14 +131,23 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 // replyArray replies the elements of a table up to the first nil. It counts them first, because the count
 // precedes them: inserting it afterwards would move all elements, once for every level of nesting.
 func (r *Runtime) replyArray(out command.Reply, t *lua.Table, depth int) {
-	n := 0
-	for !t.GetInt(n + 1).IsNil() {
+	n, array := 0, t.Array()
+	for n < len(array) && !array[n].IsNil() || n >= len(array) && !t.GetInt(n+1).IsNil() {
 		n++
 		r.state.Work(1)
 	}
 	r.room(0)
 	out.Array(n)
-	for i := range n {
+	r.replyElements(out, t, n, depth)
+}
+
+// replyElements replies the first n elements of a table.
+func (r *Runtime) replyElements(out command.Reply, t *lua.Table, n, depth int) {
+	array := t.Array()
+	for _, v := range array[:min(n, len(array))] {
+		r.reply(out, v, depth+1)
+	}
+	for i := len(array); i < n; i++ {
 		r.reply(out, t.GetInt(i+1), depth+1)
 	}
 }
@@ -169,9 +183,7 @@ func (r *Runtime) replyModuleTable(out command.Reply, t *lua.Table, depth int) b
 		pairs := (list.Len() + 1) / 2
 		r.room(0)
 		out.Map(pairs)
-		for i := range 2 * pairs {
-			r.reply(out, list.GetInt(i+1), depth+1)
-		}
+		r.replyElements(out, list, 2*pairs, depth)
 		return true
 	}
 	if n := t.GetStr("int64").Table(); n != nil && n.GetInt(1).IsNumber() && n.GetInt(2).IsNumber() {
@@ -185,9 +197,7 @@ func (r *Runtime) replyModuleTable(out command.Reply, t *lua.Table, depth int) b
 	if list := t.GetStr("ordered_set").Table(); list != nil {
 		r.room(0)
 		out.Set(list.Len())
-		for i := range list.Len() {
-			r.reply(out, list.GetInt(i+1), depth+1)
-		}
+		r.replyElements(out, list, list.Len(), depth)
 		return true
 	}
 	if t.GetStr("null_array").Truthy() {

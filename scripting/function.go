@@ -160,18 +160,22 @@ func (r *Runtime) runWithin(c *command.Ctx, readOnly bool, maxRuntime int64) err
 // function finds a function by its name in any case. It does not allocate for names of usual length.
 func (ld *loader) function(name []byte) *function {
 	var buf [64]byte
-	low := buf[:0]
-	for _, b := range name {
-		if 'A' <= b && b <= 'Z' {
-			b += 'a' - 'A'
+	low := name
+	if slices.ContainsFunc(name, isUpper) {
+		low = append(buf[:0], name...)
+		for i, b := range low {
+			if isUpper(b) {
+				low[i] += 'a' - 'A'
+			}
 		}
-		low = append(low, b)
 	}
 	if f := ld.libs.functions[string(low)]; f != nil {
 		return f
 	}
 	return ld.bundle().functions[string(low)]
 }
+
+func isUpper(b byte) bool { return 'A' <= b && b <= 'Z' }
 
 // functionLoad loads a library. FUNCTION LOAD [REPLACE] code
 func (ld *loader) functionLoad(c *command.Ctx) error {

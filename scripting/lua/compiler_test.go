@@ -47,13 +47,12 @@ type pagedBytes struct {
 	bytes     []byte
 }
 
-func (b *pagedBytes) View(written int) jit.View {
-	v := jit.View{Element: b.element, Base: unsafe.Pointer(&b.bytes[0]), Len: b.n, Stride: b.stride}
+func (b *pagedBytes) View(v *jit.View, written int) {
+	*v = jit.View{Element: b.element, Base: unsafe.Pointer(&b.bytes[0]), Len: b.n, Stride: b.stride}
 	if written >= 0 {
 		page := b.n / 2
 		v.First, v.Writable = written/page*page, page
 	}
-	return v
 }
 
 type pagedBuffer struct{ *pagedBytes }

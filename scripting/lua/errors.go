@@ -209,12 +209,16 @@ func (t *Thread) callerName() (kind, name string) {
 
 // siteCache returns the cache slot of the instruction that is calling the running native; see Call.SiteCache.
 func (t *Thread) siteCache() *any {
-	if t.depth < 1 || t.ci[t.depth-1].cl == nil {
+	if t.depth < 1 {
 		return nil
 	}
-	p := t.ci[t.depth-1].cl.p
+	caller := &t.ci[t.depth-1]
+	if caller.cl == nil {
+		return nil
+	}
+	p := caller.cl.p
 	if p.sites == nil {
 		p.sites = make([]any, len(p.code))
 	}
-	return &p.sites[t.currentPC(t.depth-1)]
+	return &p.sites[max(caller.nextPC()-1, 0)]
 }

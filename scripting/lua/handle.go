@@ -2,7 +2,11 @@ package lua
 
 // Handles: userdata that stand for objects of the host.
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
 
 // Record is a host object whose fields are accessed without a call frame, which would cost more than the access.
 type Record interface {
@@ -48,7 +52,8 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	u.memory, _ = host.(Memory)
 	u.sequence, _ = host.(Sequence)
 	if u.viewer, _ = host.(viewer); u.viewer != nil {
-		u.view.Element = u.viewer.View(-1).Element
+		u.viewer.View(&u.view, -1)
+		u.view = jit.View{Element: u.view.Element}
 	}
 	return Value{unsafe.Pointer(u), tagUserdata}
 }

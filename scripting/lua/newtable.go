@@ -99,16 +99,21 @@ func (t *Table) appendSmall(s *State, key Value) *Value {
 	if t.node != unsafe.Pointer(&noNode) || n > 64 || key.n != Int(int(n)+1).n {
 		return nil
 	}
-	for i := range n {
-		if t.slot(i).n == tagNil {
+	old := t.Array()
+	for i := range old {
+		if old[i].n == tagNil {
 			return nil
 		}
 	}
 	size := uint32(1) << bits.Len32(n)
 	s.charge(int64(size-n) * int64(valueSize))
 	grown := s.arrayFor(t, int(size))
-	for i := range n {
-		grown[i] = *t.slot(i)
+	if n > 4 {
+		copy(grown, old)
+	} else {
+		for i := range old { // copy costs more for a few values with pointers
+			grown[i] = old[i]
+		}
 	}
 	t.arr, t.asize = unsafe.Pointer(&grown[0]), size
 	return &grown[n]

@@ -180,6 +180,10 @@ func (t *Thread) setSlow(i uint64) {
 	}
 	t.longKey(key)
 	o.checkWritable(t.s)
+	if slot := o.appendSmall(t.s, key); slot != nil { // how lists are built
+		*slot = x.clean()
+		return
+	}
 	t.storeAt(o, o.find(key), key, x)
 }
 
@@ -276,6 +280,12 @@ func (t *Thread) forNumber(v Value, name string) Value {
 	return Number(f)
 }
 
+// isIpairs reports whether the registers of the generic for i are those of `for i, v in ipairs(t)`.
+func isIpairs(loop *[5]Value, i uint64) bool {
+	return loop[0].n == tagNative && loop[0].native().intrinsic == jit.Ipairs && loop[1].n == tagTable && loop[2].n > maxTag &&
+		operandC(i) == 2
+}
+
 // opTForCall calls the iterator of a generic for. The results go behind the three values of the loop.
 //
 //go:noinline
@@ -301,7 +311,7 @@ func (t *Thread) opTForCall(i uint64) {
 			return
 		}
 	}
-	if f.n == tagNative && f.native().intrinsic == jit.Ipairs && state.n == tagTable && control.n > maxTag && n == 2 {
+	if isIpairs((*[5]Value)(t.stack[a:]), i) {
 		if at := control.Number(); at >= 0 && at < jit.MaxIpairs {
 			v := *state.table().findInt(int64(at) + 1)
 			t.stack[a+3].n, t.stack[a+4] = Int(int(at)+1).n, v

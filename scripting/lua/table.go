@@ -204,6 +204,14 @@ func (t *Table) Array() []Value { return unsafe.Slice((*Value)(t.arr), t.asize) 
 // GetStr returns t[key] without metamethods.
 func (t *Table) GetStr(key string) Value { return *t.findText(key) }
 
+// OnlyField returns the key and value of a table whose hash part has room for one key, as after {name = v}. Otherwise both are nil.
+func (t *Table) OnlyField() (key, v Value) {
+	if n := t.nodeAt(0); t.lsize == 0 {
+		return n.key, n.val
+	}
+	return Nil, Nil
+}
+
 // HasHashPart reports whether t may have keys other than positive integers.
 func (t *Table) HasHashPart() bool { return t.node != unsafe.Pointer(&noNode) }
 

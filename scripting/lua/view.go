@@ -13,14 +13,14 @@ import (
 
 // viewer is a Memory or Sequence whose elements lie in bytes.
 type viewer interface {
-	// View returns the elements; none if they cannot be reached now. written is the one that Poke or SetElement has just changed,
+	// View sets v to the elements; none if they cannot be reached now. written is the one that Poke or SetElement has just changed,
 	// counted from 0, or -1. It must not raise an error.
-	View(written int) jit.View
+	View(v *jit.View, written int)
 }
 
 func (s *State) openView(u *userdata) *jit.View {
 	if u.view.Len == 0 && u.viewer != nil {
-		if u.view = u.viewer.View(-1); u.view.Len > 0 {
+		if u.viewer.View(&u.view, -1); u.view.Len > 0 {
 			s.views = append(s.views, u)
 		}
 	}
@@ -44,9 +44,8 @@ func (s *State) closeListedViews() {
 
 // wrote follows a write through the host, which may then allow direct writes near that element.
 func (s *State) wrote(u *userdata, element int) {
-	if u.view.Len > 0 {
-		if now := u.viewer.View(element); now.Base == u.view.Base {
-			u.view = now
+	if base := u.view.Base; u.view.Len > 0 {
+		if u.viewer.View(&u.view, element); u.view.Base == base {
 			return
 		}
 	}

@@ -88,7 +88,7 @@ func (t *Thread) run() (yielded bool) {
 			continue
 		case fastGetGlobal:
 			key := at(k, i>>32).string()
-			n := cl.env.nodeAt(key.hash & (1<<cl.env.lsize - 1))
+			n := cl.env.hashPosition(key.hash)
 			for n.key.p != unsafe.Pointer(key) {
 				if n.next == 0 {
 					goto slow
@@ -104,7 +104,7 @@ func (t *Thread) run() (yielded bool) {
 			if tv := at(base, operandB(i)); tv.n == tagTable {
 				o := tv.table()
 				key := at(k, operandC(i)).string()
-				n := o.nodeAt(key.hash & (1<<o.lsize - 1))
+				n := o.hashPosition(key.hash)
 				for n.key.p != unsafe.Pointer(key) {
 					if n.next == 0 {
 						goto getSlow
@@ -175,7 +175,7 @@ func (t *Thread) run() (yielded bool) {
 			if tv := at(base, operandA(i)); tv.n == tagTable {
 				o := tv.table()
 				key := at(k, operandB(i)).string()
-				n := o.nodeAt(key.hash & (1<<o.lsize - 1))
+				n := o.hashPosition(key.hash)
 				for n.key.p != unsafe.Pointer(key) {
 					if n.next != 0 {
 						n = n.nextNode()
@@ -238,7 +238,7 @@ func (t *Thread) run() (yielded bool) {
 			if o := s.methodsOf(at(base, operandB(i))); o != nil {
 				tv := at(base, operandB(i))
 				key := at(k, operandC(i)).string()
-				n := o.nodeAt(key.hash & (1<<o.lsize - 1))
+				n := o.hashPosition(key.hash)
 				for n.key.p != unsafe.Pointer(key) {
 					if n.key.n == tagString && n.key.string().hash == key.hash {
 						goto selfSlow
@@ -261,7 +261,7 @@ func (t *Thread) run() (yielded bool) {
 					goto selfSlow
 				}
 				name := s.events[eventIndex]
-				n = m.nodeAt(name.hash & (1<<m.lsize - 1))
+				n = m.hashPosition(name.hash)
 				for n.key.p != unsafe.Pointer(name) {
 					if n.next == 0 {
 						goto selfSlow
@@ -272,7 +272,7 @@ func (t *Thread) run() (yielded bool) {
 					goto selfSlow
 				}
 				o = n.val.table()
-				n = o.nodeAt(key.hash & (1<<o.lsize - 1))
+				n = o.hashPosition(key.hash)
 				for n.key.p != unsafe.Pointer(key) {
 					if n.next == 0 {
 						goto selfSlow
@@ -668,6 +668,13 @@ func (t *Thread) run() (yielded bool) {
 			t.opForPrep(i)
 			goto reload
 		case fastTForCall:
+			if loop := (*[5]Value)(unsafe.Add(base, operandA(i))); isIpairs(loop, i) && s.nC < maxCLevels-1 {
+				o, last := loop[1].table(), loop[2].Number()
+				if n := int64(last); float64(n) == last && uint64(n) < uint64(o.asize) && o.slot(uint32(n)).n != tagNil {
+					loop[3].n, loop[4] = ^math.Float64bits(last+1), *o.slot(uint32(n))
+					continue
+				}
+			}
 			ci.pc = pc
 			t.opTForCall(i)
 			goto reload

@@ -23,22 +23,23 @@ func (b *bufferHandle) writable(written, size int) (from, to int) {
 }
 
 // View describes the buffer's bytes. written is the offset of the last Poke, or -1.
-func (b *bufferHandle) View(written int) jit.View {
+func (b *bufferHandle) View(v *jit.View, written int) {
 	bytes := b.Peek()
-	if len(bytes) == 0 {
-		return jit.View{Element: jit.Bytes}
-	}
 	from, to := b.writable(written, len(bytes))
-	return jit.View{Element: jit.Bytes, Base: unsafe.Pointer(&bytes[0]), Len: len(bytes), Stride: 1, First: from, Writable: to - from}
+	v.Element, v.Base, v.Len, v.Stride, v.First, v.Writable = jit.Bytes, nil, len(bytes), 1, from, to-from
+	if len(bytes) > 0 {
+		v.Base = unsafe.Pointer(&bytes[0])
+	}
 }
 
 // View describes the array's elements, if all of them still exist. written is the index from 0 of the last SetElement, or -1.
-func (a *arrayHandle) View(written int) jit.View {
-	v := jit.View{Element: [...]jit.Element{array.U8: jit.U8, array.U16: jit.U16, array.U32: jit.U32, array.I32: jit.I32,
-		array.F32: jit.F32, array.F64: jit.F64}[a.Type]}
+func (a *arrayHandle) View(v *jit.View, written int) {
+	*v = jit.View{}
+	v.Element = [...]jit.Element{array.U8: jit.U8, array.U16: jit.U16, array.U32: jit.U32, array.I32: jit.I32,
+		array.F32: jit.F32, array.F64: jit.F64}[a.Type]
 	bytes := a.buffer.Peek()
 	if a.Type == array.I64 || a.Len == 0 || a.offset+a.Span() > len(bytes) {
-		return v
+		return
 	}
 	v.Base, v.Len, v.Stride = unsafe.Pointer(&bytes[a.offset]), a.Len, a.Stride
 	if written >= 0 {
@@ -51,5 +52,4 @@ func (a *arrayHandle) View(written int) jit.View {
 		v.First = int(uint32(max(from-a.offset, 0)+a.Stride-1) / uint32(a.Stride))
 		v.Writable = max(min(int(uint32(to-a.offset-a.Type.Size())/uint32(a.Stride))+1, a.Len)-v.First, 0)
 	}
-	return v
 }
