@@ -34,8 +34,7 @@ type site struct {
 // whether the reply is an error.
 func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	u := &r.run
-	u.sink.reset(&r.interpreter, u.sink.proto)
-	u.sink.form = form
+	u.sink.next(form)
 	u.argv = u.argv[:0]
 	if c.N() == 0 {
 		return r.fail(textNoArgs)
@@ -61,10 +60,18 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 
 // takeArgs sets argv to the text of the arguments. It returns false if one is neither a string nor a number.
 func (u *run) takeArgs(c *lua.Call) bool {
-	argv, text := slices.Grow(u.argv, c.N())[:c.N()], u.text[:0]
+	if cap(u.argv) < c.N() {
+		u.argv = slices.Grow(u.argv, c.N())
+	}
+	u.argv = u.argv[:c.N()]
+	return c.Texts(u.argv) || u.takeNumbers(c)
+}
+
+// takeNumbers fills the gaps in argv.
+func (u *run) takeNumbers(c *lua.Call) bool {
+	argv, text := u.argv, u.text[:0]
 	for i := range argv {
-		if b, ok := c.Text(i + 1); ok {
-			argv[i] = b
+		if argv[i] != nil {
 			continue
 		}
 		v, from := c.Arg(i+1), len(text)
@@ -78,11 +85,12 @@ func (u *run) takeArgs(c *lua.Call) bool {
 		case v.IsInt64():
 			text = strconv.AppendInt(text, v.Int64(), 10)
 		default:
+			u.argv = argv[:0]
 			return false
 		}
 		argv[i] = text[from:len(text):len(text)]
 	}
-	u.argv, u.text = argv, text
+	u.text = text
 	return true
 }
 

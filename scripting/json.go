@@ -68,7 +68,7 @@ func (f jsonFunction) call(r *Runtime, c *lua.Call) int {
 		r.throw(c, "ERR redis.json."+f.name+" needs the built-in "+f.command+", which is renamed or replaced by a library")
 	}
 	u, received := &r.run, false
-	u.sink.reset(&r.interpreter, u.sink.proto)
+	u.sink.next(redisForm)
 	u.argv = append(u.argv[:0], argv...)
 	d := r.stepping()
 	if d != nil {

@@ -52,8 +52,13 @@ const (
 )
 
 func (s *sink) reset(vm *interpreter, proto int) {
-	s.vm, s.proto, s.result, s.open, s.failed, s.unused, s.full = vm, proto, lua.Nil, s.open[:0], false, false, false
-	s.form = redisForm
+	s.vm, s.proto = vm, proto
+	s.next(redisForm)
+}
+
+// next prepares for another reply in the same run.
+func (s *sink) next(form replyForm) {
+	s.result, s.open, s.failed, s.unused, s.full, s.form = lua.Nil, s.open[:0], false, false, false, form
 }
 
 // put adds a complete value to the innermost container.

@@ -162,7 +162,10 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 
 // unknown looks the command up and completes x. It rejects a command that does not exist.
 func (s *Server) unknown(c *conn, x *command.Ctx) bool {
-	spec, err := s.table.Resolve(x.Args)
+	spec, err := c.last, error(nil)
+	if !s.table.Repeats(spec, x.Args[0]) { // most connections send the same command many times in a row
+		spec, err = s.table.Resolve(x.Args)
+	}
 	if err != nil {
 		switch {
 		case c.request != nil && len(x.Args[0]) == 0: // rest.End

@@ -178,6 +178,11 @@ func (t *Table) Resolve(args [][]byte) (*Spec, error) {
 	return nil, UnknownSubcommand(s, args)
 }
 
+// Repeats reports whether Resolve would return last, which may be nil, for a call that begins with name. It can fail to notice.
+func (t *Table) Repeats(last *Spec, name []byte) bool {
+	return last != nil && EqualFold(name, last.Name) && last.parent == nil && last.sub == nil && len(t.hidden) == 0 && t.Has(last)
+}
+
 // Lookup finds a subcommand by its name in any case, or nil.
 func (s *Spec) Lookup(name []byte) *Spec {
 	var buf [maxName]byte

@@ -218,7 +218,7 @@ func (t *Thread) siteCache() *any {
 	}
 	p := caller.cl.p
 	if p.sites == nil {
-		p.sites = make([]any, len(p.code))
+		p.sites = make([]any, len(p.fast))
 	}
-	return &p.sites[max(caller.nextPC()-1, 0)]
+	return &p.sites[(uintptr(caller.pc)-uintptr(p.codeStart()))/instructionSize] // that of the next instruction
 }

@@ -55,12 +55,17 @@ func (c *Call) Arg(i int) Value {
 	return c.t.stack[c.base+i-1].clean()
 }
 
-// Text returns the bytes of argument i if it is a string. i must not exceed N.
-func (c *Call) Text(i int) ([]byte, bool) {
-	if v := &c.t.stack[c.base+i-1]; v.n == tagString {
-		return v.Bytes(), true
+// Texts fills dst, which has N elements, with the bytes of the arguments, or nil for those that are not strings. It reports whether all are.
+func (c *Call) Texts(dst [][]byte) (all bool) {
+	all = true
+	for i, v := range c.t.stack[c.base:][:len(dst)] {
+		if v.n == tagString {
+			dst[i] = v.Bytes()
+		} else {
+			dst[i], all = nil, false
+		}
 	}
-	return nil, false
+	return all
 }
 
 // Wanted reports whether the caller uses a result. A call that is a statement does not.
@@ -102,8 +107,13 @@ func (c *Call) Return1(v Value) int {
 
 // Return2 pushes two results.
 func (c *Call) Return2(v, w Value) int {
-	c.Push(v)
-	c.Push(w)
+	t := c.t
+	if t.top+2 > len(t.stack) {
+		t.grow(2)
+	}
+	results := t.stack[t.top:][:2]
+	results[0], results[1] = v, w
+	t.top += 2
 	return 2
 }
 
