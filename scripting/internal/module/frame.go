@@ -86,7 +86,7 @@ func (u *Frames) Pop(kept bool) {
 	for _, h := range f.values[:f.opened] {
 		h.frame, h.key, h.opened, h.m, h.fields = nil, nil, nil, engine.ModuleValue{}, lua.Fields{}
 	}
-	for i := 0; i < len(f.Args); i++ { //nolint:intrange // it would become a call of clear, which costs more for a few pointers
+	for i := 0; i < len(f.Args); i++ { // clear, and so a range loop, costs more for a few pointers
 		f.Args[i] = lua.Nil
 	}
 	for i := range f.keys {
