@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/stopwatch"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/config"
@@ -158,10 +159,9 @@ func New(o Options) (*Server, error) {
 	s.ks.NextInstant = func() { s.clock.Advance(s.ks) }
 	s.tick()
 	s.started, s.saving.lastSave = s.clock.Uptime, s.clock.Millis/1000
-	start := time.Now()
 	s.runID = fmt.Sprintf("%016x%016x%08x", o.Random(), o.Random(), uint32(o.Random()))
 	s.env = command.Env{
-		Nanotime:    func() int64 { return int64(time.Since(start)) },
+		Nanotime:    stopwatch.New(o.Clock != nil || o.Kernel != nil),
 		MaxBulk:     s.config.ProtoMaxBulkLen,
 		QueryMemory: s.config.QueryMaxMemory,
 		OnError:     s.stats.CountError,

@@ -1,0 +1,6 @@
+//go:build !linux || !amd64
+
+package stopwatch
+
+func cycles() int64   { return 0 }
+func hasCycles() bool { return false }
