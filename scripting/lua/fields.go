@@ -26,18 +26,21 @@ type Structure interface {
 type Fields struct {
 	Offsets *Table // maps names to offsets; scripts must not reach it
 
+	host   Structure
 	base   unsafe.Pointer
 	size   int
 	openAt uint64 // base and size are valid while State.closings has this value, which is never 0 in a run
 }
+
+// Close makes all names unknown, and lets go of the bytes.
+func (f *Fields) Close() { f.Offsets, f.base, f.openAt = nil, nil, 0 }
 
 func (s *State) openFields(f *Fields, bytes []byte) {
 	f.base, f.size, f.openAt = unsafe.Pointer(unsafe.SliceData(bytes)), len(bytes), s.closings
 }
 
 // fieldOffset returns the offset of the field that a constant names, and opens the fields.
-func (s *State) fieldOffset(u *userdata, name *String) (offset int, ok bool) {
-	f := u.fields
+func (s *State) fieldOffset(f *Fields, name *String) (offset int, ok bool) {
 	if f.Offsets == nil {
 		return 0, false
 	}
@@ -46,7 +49,7 @@ func (s *State) fieldOffset(u *userdata, name *String) (offset int, ok bool) {
 		return 0, false
 	}
 	if f.openAt != s.closings {
-		bytes, ok := u.structure.PeekFields()
+		bytes, ok := f.host.PeekFields()
 		if !ok {
 			return 0, false
 		}
@@ -56,28 +59,28 @@ func (s *State) fieldOffset(u *userdata, name *String) (offset int, ok bool) {
 }
 
 // getField is structure.name.
-func (s *State) getField(u *userdata, name *String) (Value, bool) {
-	offset, ok := s.fieldOffset(u, name)
-	if !ok || offset+fieldSize > u.fields.size {
+func (s *State) getField(f *Fields, name *String) (Value, bool) {
+	offset, ok := s.fieldOffset(f, name)
+	if !ok || offset+fieldSize > f.size {
 		return Int(0), ok
 	}
-	return Number(*(*float64)(unsafe.Add(u.fields.base, offset))), true
+	return Number(*(*float64)(unsafe.Add(f.base, offset))), true
 }
 
 // setField is structure.name = x.
-func (s *State) setField(u *userdata, name *String, x Value) bool {
-	offset, ok := s.fieldOffset(u, name)
-	if !ok || !x.IsNumber() || offset+fieldSize > u.fields.size {
+func (s *State) setField(f *Fields, name *String, x Value) bool {
+	offset, ok := s.fieldOffset(f, name)
+	if !ok || !x.IsNumber() || offset+fieldSize > f.size {
 		return false
 	}
-	bytes := u.structure.PokeField(offset)
+	bytes := f.host.PokeField(offset)
 	if bytes == nil {
 		return false
 	}
 	binary.LittleEndian.PutUint64(bytes[offset:], math.Float64bits(x.Number()))
-	if unsafe.Pointer(&bytes[0]) != u.fields.base { // the buffers may have moved with the fields
+	if unsafe.Pointer(&bytes[0]) != f.base { // the buffers may have moved with the fields
 		s.closeViews()
-		s.openFields(u.fields, bytes)
+		s.openFields(f, bytes)
 	}
 	return true
 }

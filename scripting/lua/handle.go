@@ -46,8 +46,9 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	s.ids++
 	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
-	if u.structure, _ = host.(Structure); u.structure != nil {
-		u.fields = u.structure.Fields()
+	if structure, ok := host.(Structure); ok {
+		u.fields = structure.Fields()
+		u.fields.host = structure
 	}
 	u.memory, _ = host.(Memory)
 	u.sequence, _ = host.(Sequence)
@@ -73,7 +74,7 @@ func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
 	u, r, ok := at(base, operandB(i)).userdata(), Nil, false
 	if uint8(i) == fastGetField {
 		if u.fields != nil {
-			r, ok = t.s.getField(u, at(k, operandC(i)).string())
+			r, ok = t.s.getField(u.fields, at(k, operandC(i)).string())
 		} else if u.record != nil {
 			r, ok = u.record.Field(*at(k, operandC(i)))
 		}
@@ -96,7 +97,7 @@ func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
 		from = k
 	}
 	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
-		ok = u.fields != nil && t.s.setField(u, at(k, operandB(i)).string(), x)
+		ok = u.fields != nil && t.s.setField(u.fields, at(k, operandB(i)).string(), x)
 	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
 		ok = t.s.setElement(u, int(f), x)
 	}

@@ -315,17 +315,16 @@ type userdata struct {
 	meta *Table
 	env  *Table
 
-	methods   *Table
-	view      jit.View
-	fields    *Fields // of structure
-	record    Record  // host, if it is one; likewise the next four
-	structure Structure
-	memory    Memory
-	sequence  Sequence
-	viewer    viewer
-	host      any
-	kept      unsafe.Pointer // see Keep
-	stamp     stamp
+	methods  *Table
+	view     jit.View
+	fields   *Fields // of a Structure
+	record   Record  // host, if it is one; likewise the next three
+	memory   Memory
+	sequence Sequence
+	viewer   viewer
+	host     any
+	kept     unsafe.Pointer // see Keep
+	stamp    stamp
 }
 
 // toNumber converts as Lua does: a number, or a string that reads as one. Reading a long string draws steps.
