@@ -11,7 +11,7 @@ func TestFieldsFollowTheirValue(t *testing.T) {
 		"field":          "v.a = 2",
 		"buffer, field":  "b:set_u8(0, 7) v.a = 2",
 		"field, buffer":  "b:set_u8(0, b:u8(0)) v.a = 2 b:set_u8(0, 7) assert(b:read(0, 1) == '\\7')",
-		"array, field":   "local x = b:array('u8') assert(x[1] == 0) v.a = 2 x[1] = 7 assert(b:read(0, 1) == '\\7')",
+		"array, field":   "local x = b:array('u8') local old = x[1] v.a = 2 b:set_u8(0, 7) assert(old == 0 and x[1] == 7)",
 		"growth":         "b:resize(5000) v.a = 2",
 		"nested command": "redis.call('M.SET', key, 2)",
 		"replacement":    "redis.call('DEL', key) redis.call('M.NEW', key, 8) redis.call('M.SET', key, 2)",

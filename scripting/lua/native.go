@@ -55,7 +55,8 @@ func (c *Call) Arg(i int) Value {
 	return c.t.stack[c.base+i-1].clean()
 }
 
-// Texts fills dst, which has N elements, with the bytes of the arguments, or nil for those that are not strings. It reports whether all are.
+// Texts fills dst, which has N elements, with the bytes of the arguments that are strings, and nil for the others. It reports whether all
+// are strings.
 func (c *Call) Texts(dst [][]byte) (all bool) {
 	all = true
 	for i, v := range c.t.stack[c.base:][:len(dst)] {
