@@ -165,7 +165,7 @@ func (ld *loader) loadBundled(b *library, c *lua.Call) error {
 		own.callback, own.merge, own.signature = lib.commands[i].callback, lib.commands[i].merge, lib.commands[i].signature
 		own.prepared = nil
 	}
-	b.proto, b.keeps, b.exports = lib.proto, lib.keeps, lib.exports
+	b.proto, b.keeps, b.constants, b.exports = lib.proto, lib.keeps, lib.constants, lib.exports
 	if b.parts == nil && lib.exports.IsTable() {
 		b.exports = ld.allOrNothing(lib.exports.Table())
 	}

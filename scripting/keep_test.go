@@ -100,7 +100,8 @@ func TestFcallAllocates(t *testing.T) {
 		redis.register_function('local', function(keys, args) local n, t = 1, nil t = args n = #t return n end)`)
 	w.do("function", "load", "#!lua name=t\nlocal names = {'a', 'b'} redis.register_function('table', function(keys, args) return #names + #args end)")
 	w.do("function", "load", "#!lua name=v\nlocal limit redis.register_function('variable', function(keys, args) limit = #args return limit end)")
-	for name, want := range map[string]float64{"pure": 0, "local": 0, "table": 2, "variable": 2} {
+	w.do("function", "load", "#!lua name=c\nlocal last = {0} redis.register_function('changed', function(keys, args) last[1] = #args end)")
+	for name, want := range map[string]float64{"pure": 0, "local": 0, "table": 0, "changed": 2, "variable": 2} {
 		raw := [][]byte{[]byte("fcall"), []byte(name), []byte("1"), []byte("k"), []byte("v")}
 		if n := testing.AllocsPerRun(1000, func() {
 			w.out.Buf = w.out.Buf[:0]

@@ -11,6 +11,9 @@ package scripting
 //
 // findState decides at load time which libraries' runs these are. That must cover every reader. Writers do not depend on it, because the
 // VM's write barrier reports them (sharedWrite), and ends the reuse of their memory by itself.
+//
+// Tables are constants until their first change, and a run that only reads constants is like one without state. The first change passes
+// the barrier before it takes effect. It waits for all suspended units, so no run that has taken a table for a constant sees it change.
 
 import (
 	"slices"
@@ -26,7 +29,11 @@ type luaState struct {
 	// owner, so it must not depend on what these hold now: every node and every restart must come to the same result.
 	changeable bool
 	guard      *lua.Guard // tells whether it has changed; nil unless keeps is set
+	constants  *lua.Guard // the same if only tables can change, and otherwise nil; a bundled library has this one alone
 }
+
+// constant reports whether all that the library's code can reach is still as it was loaded.
+func (s *luaState) constant() bool { return !s.keeps || s.constants != nil && !s.constants.Broken() }
 
 // findState gives the functions of a library the full globals, protects its tables, and sets its luaState. own are its entry points.
 func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
@@ -51,6 +58,9 @@ func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
 	if lib.keeps {
 		lib.guard = ld.state.Guard(nil, inherited, roots...)
 	}
+	if !variables && lib.loadedWith == "" {
+		lib.constants = lib.guard
+	}
 	if lib.keeps && lib.exports.IsTable() {
 		ld.watchExports(lib, roots)
 	}
@@ -58,11 +68,14 @@ func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
 
 // enterLibrary precedes the arguments of a run of a library's function, command or callback. It can raise engine.Conflict.
 func (vm *interpreter) enterLibrary(lib *library) {
+	if lib.constant() {
+		vm.reuseMemory()
+	} else {
+		vm.useState(lib)
+	}
 	if lib.keeps {
 		vm.run.used.entry = lib
-		vm.useState(lib)
-	} else {
-		vm.reuseMemory()
+		vm.checkStoredCode(lib)
 	}
 }
 
@@ -74,7 +87,10 @@ func (vm *interpreter) useLibrary(lib *library) {
 	if vm.run.active && lib.guard != nil { // bundled libraries have none, because they hold only constants
 		vm.run.used.add(lib)
 	}
-	vm.useState(lib)
+	if !vm.run.active || !lib.constant() { // the first change by a library's top level does not wait in sharedWrite
+		vm.useState(lib)
+	}
+	vm.checkStoredCode(lib)
 }
 
 func (vm *interpreter) useState(lib *library) {
@@ -86,6 +102,9 @@ func (vm *interpreter) useState(lib *library) {
 	if lib.guard.Broken() {
 		vm.opt.KS.UseOutsideState()
 	}
+}
+
+func (vm *interpreter) checkStoredCode(lib *library) {
 	if vm.run.owned != nil && lib.guard != nil {
 		vm.state.InRun(func() { vm.refuseStoredCode(lib) })
 	}

@@ -39,6 +39,12 @@ func (u *stateUse) add(lib *library) {
 	}
 }
 
+// reset keeps the memory of others, so that a script which requires a library's constants does not allocate.
+func (u *stateUse) reset() {
+	clear(u.others)
+	u.entry, u.others, u.wrote = nil, u.others[:0], false
+}
+
 // write exposes the libraries into whose state the run may be storing another's values.
 func (u *stateUse) write() {
 	u.wrote = true

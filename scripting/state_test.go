@@ -1,6 +1,9 @@
 package scripting
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+)
 
 // Natives of the host also store parts of a run in older objects.
 func TestHostWritesPassTheBarrier(t *testing.T) {
@@ -45,6 +48,27 @@ func TestWhichLibrariesKeepState(t *testing.T) {
 		}
 		if top := w.r.libs.byName["top"]; top.keeps != c.keeps || top.guard.Broken() != c.keeps {
 			t.Errorf("%s: keeps = %t and changed = %t, want %t", c.name, top.keeps, top.guard.Broken(), c.keeps)
+		}
+	}
+}
+
+func TestConstantsDoNotAllocate(t *testing.T) {
+	w := newWorld(t)
+	w.do("function", "load", `#!lua name=m
+		local module, UNIT = redis.register_module{}, {EX = 1000, PX = 1}
+		local T = module.type{name = 'lease', fields = {'ms'}}
+		local function scale(unit) return ({UNIT[unit]})[1] end
+		redis.export{scale = scale}
+		redis.register_function('scale', function(_, args) return scale(args[1]) end)
+		module.command{syntax = 'LEASE key unit', callback = function(key, unit) return T.open(key).ms + scale(unit) end}
+		module.command{syntax = 'LEASE.NEW key', callback = function(key) return T.create(key).ms end}`)
+	w.do("LEASE.NEW", "k")
+	sha := w.do("script", "load", "return redis.require('m').scale(ARGV[1])")[5:45]
+	for _, call := range []string{"FCALL scale 0 EX", "LEASE k EX", "EVALSHA " + sha + " 0 EX"} {
+		w.expectReplies(call, ":1000")
+		args := bytes.Fields([]byte(call))
+		if n := testing.AllocsPerRun(100, func() { w.out.Buf = w.out.Buf[:0]; w.run(args) }); n != 0 {
+			t.Errorf("%s: %v allocations per call, want 0", call, n)
 		}
 	}
 }
