@@ -261,7 +261,8 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.errors.add(err)
 		u.returned = ""
 	}
-	u.tape, u.owned, u.raised, u.used = nil, nil, nil, stateUse{}
+	u.tape, u.owned, u.raised = nil, nil, nil
+	u.used.reset()
 	if u.saved {
 		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)
