@@ -46,6 +46,12 @@ type packedMap []byte
 
 // next splits off the first entry. ok is false if there is none, or it is cut short.
 func (p packedMap) next() (key, value []byte, rest packedMap, ok bool) {
+	if len(p) > 0 && p[0] < 0x80 && int(p[0])+1 < len(p) { // most lengths have one byte
+		at := int(p[0]) + 1
+		if end := at + 1 + int(p[at]); p[at] < 0x80 && end <= len(p) {
+			return p[1:at:at], p[at+1 : end : end], p[end:], true
+		}
+	}
 	var fields [2][]byte
 	for i := range fields {
 		n, w := binary.Uvarint(p)
