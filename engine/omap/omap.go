@@ -4,7 +4,6 @@ package omap
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -24,6 +23,9 @@ type Map struct {
 	root  node
 	n     int
 	bytes int
+	// recent is the leaf of the last Get, or nil. Every write looks its key up three times: for the memory limit, the undo log and the
+	// change. With this they descend once, or not at all if the keys ascend (ARSET in BenchmarkModuleCall).
+	recent *node
 }
 
 // A node's entries lie one after another in data: the key's length as a varint, the key, the value. In an inner node, entry i
@@ -59,14 +61,25 @@ func (n *node) entry(i int) (key, value []byte) {
 
 // search returns the index of the first entry from low on whose key is not below key.
 //
-// It first probes the last result and its neighbour. That settles a repeated or ascending key in two comparisons, and every write looks
-// its key up three times: for the memory limit, the undo log and the change (ARSET in BenchmarkModuleCall).
+// It first probes the last result and its neighbour, which settles a repeated or ascending key in two comparisons.
 func (n *node) search(key []byte, low int) (i int, found bool) {
-	high := len(n.ends)
+	high, head := len(n.ends), uint64(0)
+	if len(key) >= 8 {
+		head = binary.BigEndian.Uint64(key)
+	}
 	mid := max(low, min(n.hint, high-1))
 	for first := true; low < high; first = false {
-		k, _ := n.entry(mid)
-		switch c := compareKeys(k, key); {
+		var c int
+		// Most keys differ in their first 8 bytes, and have a length of one byte.
+		if b := n.data[n.start(mid):]; len(key) >= 8 && b[0]-8 < 0x80-8 && binary.BigEndian.Uint64(b[1:]) != head {
+			if c = 1; binary.BigEndian.Uint64(b[1:]) < head {
+				c = -1
+			}
+		} else {
+			k, _ := n.entry(mid)
+			c = bytes.Compare(k, key)
+		}
+		switch {
 		case c == 0:
 			n.hint = mid
 			return mid, true
@@ -83,14 +96,18 @@ func (n *node) search(key []byte, low int) (i int, found bool) {
 	return low, false
 }
 
-// compareKeys is bytes.Compare, faster for keys that differ in their first 8 bytes.
-func compareKeys(a, b []byte) int {
-	if len(a) >= 8 && len(b) >= 8 {
-		if x, y := binary.BigEndian.Uint64(a), binary.BigEndian.Uint64(b); x != y {
-			return cmp.Compare(x, y)
+// near returns the value of key if that is the last result of a search in the leaf n, or its successor. n may be nil.
+func (n *node) near(key []byte) (value []byte, found bool) {
+	if n == nil {
+		return nil, false
+	}
+	for i := n.hint; i < min(n.hint+2, len(n.ends)); i++ {
+		if k, value := n.entry(i); bytes.Equal(k, key) {
+			n.hint = i
+			return value, true
 		}
 	}
-	return bytes.Compare(a, b)
+	return nil, false
 }
 
 // childFor returns the index of the child in which key belongs.
@@ -243,9 +260,13 @@ func (m *Map) Get(key []byte) (value []byte, found bool) {
 	if m == nil {
 		return nil, false
 	}
+	if value, found = m.recent.near(key); found {
+		return value, true
+	}
 	n := &m.root
 	for n.children != nil {
 		n = n.children[n.childFor(key)].node
+		m.recent = n
 	}
 	i, found := n.search(key, 0)
 	if found {
@@ -308,6 +329,11 @@ func (n *node) walk(rank int, down bool, f func(key, value []byte) bool) bool {
 
 // Set stores copies of key and value, which must not lie in the map, and reports whether the key is new.
 func (m *Map) Set(key, value []byte) (added bool) {
+	if old, found := m.recent.near(key); found && len(m.recent.data)+len(value)-len(old) <= max(leafBytes, len(m.recent.data)) {
+		m.bytes += len(value) - len(old)
+		m.recent.replace(m.recent.hint, key, value) // the leaf needs no split
+		return false
+	}
 	added, appended := m.set(&m.root, key, value)
 	if added {
 		m.n++
@@ -347,6 +373,7 @@ func (m *Map) Delete(key []byte) bool {
 	if m == nil || !m.delete(&m.root, key) {
 		return false
 	}
+	m.recent = nil // it may have left the tree
 	for m.n--; len(m.root.children) == 1; {
 		m.root = *m.root.children[0].node
 	}
@@ -378,7 +405,7 @@ func (m *Map) Clone() *Map {
 	if m == nil {
 		return &Map{}
 	}
-	return &Map{*m.root.clone(), m.n, m.bytes}
+	return &Map{root: *m.root.clone(), n: m.n, bytes: m.bytes}
 }
 
 func (n *node) clone() *node {

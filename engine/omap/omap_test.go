@@ -19,7 +19,7 @@ func TestAgainstModel(t *testing.T) {
 	testtier.Slow(t)
 	for seed := range testseed.Range(uint64(6)) {
 		rng, m, model := rand.New(rand.NewPCG(seed, 1)), &Map{}, map[string][]byte{}
-		valueSize := []int{10, 700, 3000}[seed%3]
+		valueSize, last := []int{10, 700, 3000}[seed%3], ""
 		const keys, steps = 6000, 24000
 		for step := range steps {
 			key := fmt.Sprintf("%0*d", 1+200*(rng.IntN(50)/49), rng.IntN(keys))
@@ -29,7 +29,15 @@ func TestAgainstModel(t *testing.T) {
 			if step == 0 {
 				key = ""
 			}
-			_, had := model[key]
+			if step%3 == 1 && seed%2 == 0 { // the last leaf serves repeated keys
+				key = last
+			}
+			want, had := model[key]
+			if last = key; step%2 == 0 {
+				if got, found := m.Get([]byte(key)); found != had || !bytes.Equal(got, want) {
+					t.Fatalf("seed %d, step %d: Get has %d bytes, want %d", seed, step, len(got), len(want))
+				}
+			}
 			if rng.IntN(steps) > step {
 				model[key] = bytes.Repeat([]byte{byte(step)}, rng.IntN(valueSize))
 				if m.Set([]byte(key), model[key]) == had {
@@ -44,7 +52,11 @@ func TestAgainstModel(t *testing.T) {
 			}
 		}
 		for key := range model {
+			m.Get([]byte(key))
 			m.Delete([]byte(key))
+			if _, found := m.Get([]byte(key)); found {
+				t.Fatalf("seed %d: Get finds a deleted key", seed)
+			}
 			if delete(model, key); len(model)%500 == 0 {
 				compare(t, m, model, rng)
 			}
