@@ -64,6 +64,39 @@ func TestBulkAgainstLoops(t *testing.T) {
 	}
 }
 
+func TestMergeOfStringsIsThatOfArrays(t *testing.T) {
+	w := bulkWorld(t, `local function set(kind, size)
+			local list = {}
+			for x = 0, size do list[#list + 1] = math.random(3) == 1 and x or nil end
+			return module.array(kind, list)
+		end
+		for kind, most in pairs{u8 = 255, u16 = 9000, i64 = 3000} do
+			for _, operation in ipairs{'band', 'bor', 'bxor', 'bandnot'} do
+				for _, size in ipairs{-1, 9, most} do
+					local x, y = set(kind, size), set(kind, most)
+					assert(module.merge(kind, x:bytes(), y:bytes(), operation) == x:merge(y, operation):bytes(), kind .. operation .. size)
+					assert(module.merge(kind, y:bytes(), x:bytes(), operation) == y:merge(x, operation):bytes(), kind .. operation .. size)
+				end
+			end
+		end
+		return 1`)
+	w.expectReplies("B.RUN k", ":1 ")
+}
+
+func TestRows(t *testing.T) {
+	for code, want := range map[string]string{
+		"return module.rows(module.array('i32', {-1, 2}))":                                             "*2 :-1 :2 ",
+		"return {module.rows(module.array('u8', 0), module.array('f64', 0)), 5}":                       "*2 *0 :5 ",
+		"return module.rows(module.array('i64', {2^40, 0}), module.array('f32', {0.5, 2}))":            "*2 *2 :1099511627776 $3 0.5 *2 :0 $1 2 ",
+		"b:resize(8) local rows = module.rows(b:array('u16', 0, 2, 4):fill(7)) v:delete() return rows": "*2 :7 :7 ",
+		"local a = module.array('u32', 3000):fill(1):accumulate() return module.rows(a, a)":            "*2 :2999 :2999 *2 :3000 :3000 ",
+		"return module.rows(module.array('u8', 1), module.array('u8', 2))":                             "the same length",
+		"return module.rows({1})": "array expected",
+	} {
+		bulkWorld(t, code).expectReplies("B.RUN k", want, "EVAL return(redis.call('B.RUN','k')) 0", want)
+	}
+}
+
 func TestBulkBadInput(t *testing.T) {
 	for code, want := range map[string]string{
 		"b:array('u24')":                  "the type must be",
@@ -95,6 +128,9 @@ func TestBulkBadInput(t *testing.T) {
 		"a:sort(module.array('u8', ('x'):rep(5000)))":                 "read-only",
 		"a:copy(module.array('u32', 1))":                              "it has 1 elements instead of 5000",
 		"a:bor(module.array('i32', 5000))":                            "the same integer type",
+		"module.merge('u16', 'ab', 'abc', 'bor')":                     "3 bytes are not a whole number of u16",
+		"module.merge('f32', '', '', 'bor')":                          "an integer type",
+		"module.merge('u8', '', '', 'or')":                            "the operation must be",
 		"a:search(0/0)":                                               "NaN",
 		"a:pack('zip')":                                               "the codec must be",
 		"b:move(1, 0, 20000)":                                         "out of range",

@@ -46,7 +46,8 @@ func (u *unit) handles() {
 			h.checkName(n, h.of(n.Func), n.Method, true)
 			h.checkOptions(n)
 			name := moduleField(n.Func)
-			if (name == "array" || name == "unpack" || n.Method == "array" && h.of(n.Func).class == "Buffer") && len(n.Args) > 0 {
+			if typed := name == "array" || name == "unpack" || name == "merge"; len(n.Args) > 0 &&
+				(typed || n.Method == "array" && h.of(n.Func).class == "Buffer") {
 				h.oneOf(n.Args[0], types.ElementTypes()...)
 			}
 		}

@@ -75,6 +75,12 @@ func TestMapMethods(t *testing.T) {
 		"down": {fill + "local _, l = m:range(nil, nil, nil, true) return {#l, l[1], l[300], l[600]}", "[600 v600 v301 v1]"},
 		"slice": {fill + "return {select(2, m:slice(-2, 999)), select(2, m:slice(1, 2, true)), (m:slice(5, 4))}",
 			"[[v599 v600] [v600 v599] []]"},
+		"values": {fill + "local l = m:values(nil, nil, nil, true) return {m:values(k(598)), m:values(nil, k(7), 2, true), #l, l[300]}",
+			"[[v598 v599 v600] [v7 v6] 600 v301]"},
+		"numbers": {"for i, s in ipairs{'7', 'x', '', ' 1', '-0x10', ('0'):rep(99) .. '2.5', ('9'):rep(99) .. 'x'} do m:set(k(i), s) end " +
+			"local l = m:numbers():list() for i, x in ipairs(l) do l[i] = x == x and tostring(x) or 'none' end " +
+			"return {l, tostring(m:numbers(nil, k(6), 2, true)[1]), #m:numbers(k(8))}",
+			"[[7 none none none -16 2.5 none] 2.5 0]"},
 		"trim": {fill + "return {m:delete_range(nil, k(500), 400), m:delete_range(k(402)), select(2, m:range())}",
 			"[400 199 [v401]]"},
 		"tuple": {"return {module.unkey(k(-2, 'a\\0b', '', 7))}", "[-2 a\x00b  7]"},

@@ -139,6 +139,10 @@ func (v *View) Load(w []Word) []Word {
 		for i := range w {
 			w[i] = Word(binary.LittleEndian.Uint64(b[i*stride : i*stride+8]))
 		}
+	case U16:
+		for i := range w {
+			w[i] = Word(binary.LittleEndian.Uint16(b[i*stride : i*stride+2]))
+		}
 	case U32:
 		i := 0
 		for ; stride == 4 && len(b) >= 16 && i+4 <= len(w); i, b = i+4, b[16:] { // counters
@@ -168,6 +172,10 @@ func (v *View) Store(w []Word) {
 		}
 		for i, x := range w {
 			binary.LittleEndian.PutUint64(b[i*stride:i*stride+8], uint64(x))
+		}
+	case U16:
+		for i, x := range w {
+			binary.LittleEndian.PutUint16(b[i*stride:i*stride+2], uint16(x))
 		}
 	case U32, I32:
 		for i, x := range w {
@@ -339,6 +347,13 @@ func (v *View) Search(x Word) int {
 	for v.Type == F64 && from < to { // without a branch on the elements, which the CPU could not predict
 		mid, less := (from+to)>>1, 0
 		if Word(binary.LittleEndian.Uint64(v.Bytes[mid*v.Stride:])).Float() < x.Float() {
+			less = 1
+		}
+		from, to = from+(mid+1-from)&-less, mid+(to-mid)&-less
+	}
+	for v.Type == I64 && from < to {
+		mid, less := (from+to)>>1, 0
+		if int64(binary.LittleEndian.Uint64(v.Bytes[mid*v.Stride:])) < int64(x) {
 			less = 1
 		}
 		from, to = from+(mid+1-from)&-less, mid+(to-mid)&-less

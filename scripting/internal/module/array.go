@@ -49,21 +49,47 @@ func (hs *API) openArrays() {
 // arrayFunctions returns the functions of the module API that make buffers and arrays.
 func (hs *API) arrayFunctions() []lua.Function {
 	return []lua.Function{
-		{Name: "buffer", Fn: func(c *lua.Call) int { return c.Return1(hs.looseBuffer(c, 1, 1).self) }},
-		{Name: "array", Fn: hs.looseArray}, {Name: "unpack", Fn: hs.unpack},
+		{Name: "buffer", Fn: hs.looseBuffer}, {Name: "array", Fn: hs.looseArray}, {Name: "unpack", Fn: hs.unpack},
+		{Name: "merge", Fn: hs.mergeStrings}, {Name: "rows", Fn: hs.newRows},
 	}
 }
 
-// looseBuffer returns a buffer outside of any value for argument i: a string, or the number of elements of that size.
-func (hs *API) looseBuffer(c *lua.Call, i, size int) *bufferHandle {
-	v := c.Arg(i)
+// looseBuffer is module.buffer(size | string).
+func (hs *API) looseBuffer(c *lua.Call) int {
+	v := c.Arg(1)
 	if !v.IsString() {
-		return hs.newScratch(c, size*checkInteger(c, i, 0, engine.MaxModuleBuffer/size))
+		return c.Return1(hs.newScratch(c, checkInteger(c, 1, 0, engine.MaxModuleBuffer)).self)
 	}
 	b := hs.newScratch(c, 0)
 	b.bytes, b.constant = v.Bytes(), true
 	b.self.Keep(v)
-	return b
+	return c.Return1(b.self)
+}
+
+// arrayIn returns an array of all bytes of a string. Lua never sees its buffer, so that needs no handle, and the string takes its place.
+func (hs *API) arrayIn(t array.Type, text lua.Value, constant bool) (lua.Value, *arrayHandle) {
+	both := &struct {
+		a arrayHandle
+		b bufferHandle
+	}{b: bufferHandle{self: text, bytes: text.Bytes(), constant: constant}}
+	both.a = denseArray(&both.b, t, 0, len(both.b.bytes)/t.Size())
+	v := hs.state.NewHandle(&both.a, hs.array.meta, hs.array.methods)
+	v.Keep(text)
+	return v, &both.a
+}
+
+// scratchArray returns an array of n zeros.
+func (hs *API) scratchArray(c *lua.Call, t array.Type, n int) (lua.Value, *arrayHandle) {
+	text, b := c.AllocString(n * t.Size())
+	zero(c, b)
+	return hs.arrayIn(t, text, false)
+}
+
+func zero(c *lua.Call, b []byte) {
+	for at := 0; at < len(b); at += chunkBytes {
+		clear(b[at:min(at+chunkBytes, len(b))])
+		c.Steps(min(chunkBytes, len(b)-at) / bytesPerStep)
+	}
 }
 
 func (hs *API) newScratch(c *lua.Call, n int) *bufferHandle {
@@ -80,10 +106,7 @@ func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
 		v, grown = c.AllocString(max(n, min(old+old/2, engine.MaxModuleBuffer)))
 		c.State().AppendBytes(grown[:0], b.bytes)
 	}
-	for at := old; at < n; at += chunkBytes {
-		clear(grown[at:min(at+chunkBytes, n)])
-		c.Steps(min(chunkBytes, n-at) / bytesPerStep)
-	}
+	zero(c, grown[min(old, n):n])
 	if !v.IsNil() {
 		c.State().Keep(b.self, v)
 	}
@@ -111,24 +134,34 @@ func checkType(c *lua.Call, i int) array.Type {
 // looseArray is module.array(type, count | list | string).
 func (hs *API) looseArray(c *lua.Call) int {
 	t, list := checkType(c, 1), c.Arg(2).Table()
-	if list == nil {
-		b := hs.looseBuffer(c, 2, t.Size())
-		if len(b.bytes)%t.Size() != 0 {
-			c.ArgError(2, fmt.Sprintf("%d bytes are not a whole number of %s", len(b.bytes), t))
-		}
-		return c.Return1(hs.newArray(denseArray(b, t, 0, len(b.bytes)/t.Size())))
+	if c.Arg(2).IsString() {
+		checkElements(c, 2, t)
+		v, _ := hs.arrayIn(t, c.Arg(2), true)
+		return c.Return1(v)
 	}
-	n := list.Len()
-	b := hs.newScratch(c, n*t.Size())
-	for i := range n {
+	if list == nil {
+		v, _ := hs.scratchArray(c, t, checkInteger(c, 2, 0, engine.MaxModuleBuffer/t.Size()))
+		return c.Return1(v)
+	}
+	v, a := hs.scratchArray(c, t, list.Len())
+	for i := range a.Len {
 		w, ok := toWord(list.GetInt(i+1), t)
 		if !ok {
 			c.ArgError(2, misfit(i, t))
 		}
-		t.Put(b.bytes[i*t.Size():], w)
+		t.Put(a.buffer.bytes[i*t.Size():], w)
 		c.Steps(1)
 	}
-	return c.Return1(hs.newArray(denseArray(b, t, 0, n)))
+	return c.Return1(v)
+}
+
+// checkElements returns argument i, a string of elements.
+func checkElements(c *lua.Call, i int, t array.Type) []byte {
+	b := c.CheckKind(i, lua.KindString).Bytes()
+	if len(b)&(t.Size()-1) != 0 {
+		c.ArgError(i, fmt.Sprintf("%d bytes are not a whole number of %s", len(b), t))
+	}
+	return b
 }
 
 func misfit(i int, t array.Type) string {

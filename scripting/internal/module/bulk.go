@@ -394,8 +394,8 @@ func (hs *API) unpack(c *lua.Call) int {
 	if !ok || u.Len > engine.MaxModuleBuffer/t.Size() {
 		c.ArgError(2, corrupt)
 	}
-	a := denseArray(hs.newScratch(c, u.Len*t.Size()), t, 0, u.Len)
-	hs.assign(c, a, chunkWords, false, func(from, n int) []array.Word {
+	v, a := hs.scratchArray(c, t, u.Len)
+	hs.assign(c, *a, chunkWords, false, func(from, n int) []array.Word {
 		w := hs.work.words[:n]
 		if !u.Next(w) {
 			c.ArgError(2, corrupt)
@@ -405,7 +405,7 @@ func (hs *API) unpack(c *lua.Call) int {
 		}
 		return w
 	})
-	return c.Return2(hs.newArray(a), lua.Int(at+u.Size()))
+	return c.Return2(v, lua.Int(at+u.Size()))
 }
 
 // bufferCountBits is buffer:count_bits([from, count]).

@@ -4,10 +4,12 @@ package module
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -21,6 +23,7 @@ const (
 	stringFields  = reserved.Map // the map that holds the fields of type string
 	entryOverhead = 16           // bytes of an entry besides its key and value
 	entryBatch    = 256          // entries that are read or removed without a break
+	listRoom      = 4096         // elements that a new list has room for at most
 )
 
 func (hs *API) mapMethods() []lua.Function {
@@ -29,6 +32,7 @@ func (hs *API) mapMethods() []lua.Function {
 		{Name: "set", Fn: hs.mapSet}, {Name: "delete", Fn: hs.mapDelete}, {Name: "count", Fn: hs.mapCount},
 		{Name: "rank", Fn: hs.mapRank}, {Name: "at", Fn: hs.mapAt}, {Name: "range", Fn: hs.mapRange},
 		{Name: "slice", Fn: hs.mapSlice}, {Name: "delete_range", Fn: hs.mapDeleteRange}, {Name: "scan", Fn: hs.mapScan},
+		{Name: "values", Fn: hs.mapValues}, {Name: "numbers", Fn: hs.mapNumbers},
 	}
 }
 
@@ -188,15 +192,63 @@ func (hs *API) mapAt(c *lua.Call) int {
 	return c.Return2(key, value)
 }
 
-// mapRange is map:range([from, to, limit, reverse]).
-func (hs *API) mapRange(c *lua.Call) int {
+// span returns the first rank and the number of entries for the arguments [from, to, limit, reverse].
+func (hs *API) span(c *lua.Call) (m *mapHandle, rank, n int, reverse bool) {
 	m, limit, reverse := checkMap(c), optLimit(c, 4), c.Arg(5).Truthy()
 	from, to := hs.bounds(c, m)
-	n := min(to-from, limit)
-	if reverse {
-		from = to - 1
+	if rank = from; reverse {
+		rank = to - 1
 	}
-	return c.Return2(hs.collect(c, m, from, n, reverse, true))
+	return m, rank, min(to-from, limit), reverse
+}
+
+// mapRange is map:range([from, to, limit, reverse]).
+func (hs *API) mapRange(c *lua.Call) int {
+	m, rank, n, reverse := hs.span(c)
+	return c.Return2(hs.collect(c, m, rank, n, reverse, true))
+}
+
+// mapValues is map:values([from, to, limit, reverse]).
+func (hs *API) mapValues(c *lua.Call) int {
+	m, rank, n, reverse := hs.span(c)
+	values := c.NewTable(min(n, listRoom), 0)
+	c.Push(lua.TableValue(values)) // it counts as live memory
+	hs.walk(c, m, rank, n, reverse, func(i int, _, v []byte) { values.SetInt(hs.state, i+1, hs.heldString(c, v)) })
+	return 1
+}
+
+// mapNumbers is map:numbers([from, to, limit, reverse]).
+func (hs *API) mapNumbers(c *lua.Call) int {
+	const shortText = 64
+	m, rank, n, reverse := hs.span(c)
+	result, a := hs.scratchArray(c, array.F64, n)
+	c.Push(result) // it counts as live memory
+	var long []int
+	put := func(i int, x lua.Value) {
+		f := math.NaN()
+		if x.IsNumber() {
+			f = x.Number()
+		}
+		binary.LittleEndian.PutUint64(a.buffer.bytes[8*i:], math.Float64bits(f))
+	}
+	hs.walk(c, m, rank, n, reverse, func(i int, _, v []byte) {
+		if len(v) > shortText {
+			long = append(long, i)
+			return
+		}
+		x, ok := lua.ParseNumber(v)
+		put(i, strictNumber(v, x, ok))
+	})
+	for _, i := range long { // reading these draws steps, so each needs a copy
+		at, text := rank+i, lua.Nil
+		if reverse {
+			at = rank - i
+		}
+		hs.walk(c, m, at, 1, false, func(_ int, _, v []byte) { text = hs.heldString(c, v) })
+		x, ok := c.ToNumber(text)
+		put(i, strictNumber(text.Bytes(), x, ok))
+	}
+	return 1
 }
 
 // mapSlice is map:slice(first, last[, reverse]).
@@ -213,9 +265,21 @@ func (hs *API) mapSlice(c *lua.Call) int {
 // collect returns the keys, and perhaps the values, of up to n entries from a rank on.
 func (hs *API) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues bool) (lua.Value, lua.Value) {
 	n = max(min(n, hs.liveMap(c, m).Len()), 0)
-	keys, values := c.NewTable(min(n, entryBatch), 0), c.NewTable(min(n, entryBatch), 0)
+	keys, values := c.NewTable(min(n, listRoom), 0), c.NewTable(min(n, listRoom), 0)
 	c.Push(lua.TableValue(keys)) // they count as live memory
 	c.Push(lua.TableValue(values))
+	hs.walk(c, m, rank, n, down, func(i int, k, v []byte) {
+		keys.SetInt(hs.state, i+1, hs.heldString(c, k))
+		if withValues {
+			values.SetInt(hs.state, i+1, hs.heldString(c, v))
+		}
+	})
+	c.Pop(2)
+	return lua.TableValue(keys), lua.TableValue(values)
+}
+
+// walk calls f for n entries from a rank on, with their number from 0, while the memory limit is held. It draws steps between batches.
+func (hs *API) walk(c *lua.Call, m *mapHandle, rank, n int, down bool, f func(i int, key, value []byte)) {
 	for done := 0; done < n; {
 		x, size, start := hs.liveMap(c, m), 0, rank+done
 		if down {
@@ -223,19 +287,14 @@ func (hs *API) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues 
 		}
 		hs.state.Hold()
 		x.Walk(start, down, func(k, v []byte) bool {
+			f(done, k, v)
 			done++
-			keys.SetInt(hs.state, done, hs.heldString(c, k))
-			if withValues {
-				values.SetInt(hs.state, done, hs.heldString(c, v))
-			}
 			size += len(k) + len(v) + 2*bytesPerStep
 			return done < n && size < 2*bytesPerStep*entryBatch
 		})
 		hs.state.Release()
 		c.Steps(size / bytesPerStep)
 	}
-	c.Pop(2)
-	return lua.TableValue(keys), lua.TableValue(values)
 }
 
 // mapDeleteRange is map:delete_range([from, to, limit]).

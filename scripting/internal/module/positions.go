@@ -66,9 +66,9 @@ func (hs *API) bufferBitPositions(c *lua.Call) int {
 		c.ArgError(2, "it must be an integer type that holds every position of the buffer")
 	}
 	chunks(c, size, chunkBytes, func(from, n int) { count += array.CountBits(hs.view(c, b, 0, size), 8*from, 8*(from+n)) })
-	result := hs.newArray(denseArray(hs.newScratch(c, count*t.Size()), t, 0, count))
+	result, a := hs.scratchArray(c, t, count)
 	c.Push(result) // it counts as live memory
-	out := result.Host().(*arrayHandle).buffer.bytes
+	out := a.buffer.bytes
 	chunks(c, size, chunkBytes, func(from, n int) { out = putPositions(out, t, hs.view(c, b, from, n)[:n], 8*from) })
 	c.Pop(1)
 	return c.Return1(result)
@@ -85,12 +85,19 @@ func putPositions(out []byte, t array.Type, b []byte, first int) []byte {
 			b = b[copy(tail[:], b):]
 			word = binary.LittleEndian.Uint64(tail[:])
 		}
-		for ; word != 0; word, out = word&(word-1), out[size:] {
-			if i := first + bits.TrailingZeros64(word); t == array.U16 {
-				binary.LittleEndian.PutUint16(out, uint16(i))
-			} else {
-				t.Put(out, array.Word(i))
+		// Four at a time, because the CPU cannot predict how many a word has. The next ones overwrite those that are too many.
+		for t == array.U16 && len(out) >= 8 {
+			second := word & (word - 1)
+			third := second & (second - 1)
+			fourth := third & (third - 1)
+			binary.LittleEndian.PutUint64(out, uint64(first)*0x0001_0001_0001_0001+uint64(bits.TrailingZeros64(word))+
+				uint64(bits.TrailingZeros64(second))<<16+uint64(bits.TrailingZeros64(third))<<32+uint64(bits.TrailingZeros64(fourth))<<48)
+			if out, word = out[2*min(bits.OnesCount64(word), 4):], fourth&(fourth-1); word == 0 {
+				break
 			}
+		}
+		for ; word != 0; word, out = word&(word-1), out[size:] {
+			t.Put(out, array.Word(first+bits.TrailingZeros64(word)))
 		}
 	}
 	return out

@@ -26,18 +26,17 @@ const (
 
 // encodeTuple is module.key(...).
 func encodeTuple(c *lua.Call) int {
+	if v := c.Arg(1); c.N() == 1 && v.IsNumber() && !math.IsNaN(v.Number()) { // the most common key needs no copy
+		key, out := c.AllocString(1 + 8)
+		appendTupleNumber(out[:0], v.Number())
+		return c.Return1(key)
+	}
 	var room [128]byte
 	b := room[:0]
 	for i := 1; i <= c.N(); i++ {
 		switch v := c.Arg(i); {
 		case v.IsNumber() && !math.IsNaN(v.Number()):
-			bits := math.Float64bits(v.Number())
-			if v.Number() < 0 {
-				bits = ^bits
-			} else {
-				bits |= signBit
-			}
-			b = binary.BigEndian.AppendUint64(append(b, tupleNumber), bits)
+			b = appendTupleNumber(b, v.Number())
 		case v.IsInt64():
 			b = binary.BigEndian.AppendUint64(append(b, tupleInt64), uint64(v.Int64())^signBit)
 		case v.IsString() && len(v.Bytes()) <= engine.MaxMapKey:
@@ -59,6 +58,14 @@ func encodeTuple(c *lua.Call) int {
 	v, out := c.AllocString(len(b))
 	copy(out, b)
 	return c.Return1(v)
+}
+
+func appendTupleNumber(b []byte, f float64) []byte {
+	bits := math.Float64bits(f) | signBit
+	if f < 0 {
+		bits = ^math.Float64bits(f)
+	}
+	return binary.BigEndian.AppendUint64(append(b, tupleNumber), bits)
 }
 
 // decodeTuple is module.unkey(key).

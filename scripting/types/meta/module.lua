@@ -25,6 +25,8 @@
 ---@field null lightuserdata a null reply that can stand in a list
 ---@field buffer fun(size_or_string: integer|string): redis.Buffer a scratch buffer of zeros, or a read-only view of a string
 ---@field array fun(type: redis.ElementType, from: integer|string|number[]): redis.Array a scratch array, or a view of a string
+---@field merge fun(type: redis.ElementType, a: string, b: string, operation: redis.Merge): string Array.merge for the bytes of arrays
+---@field rows fun(column: redis.Array, ...: redis.Array): userdata a reply with a row for each element; for one array, a flat list
 ---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
 ---@field number fun(s: string): number? tonumber, but nil for NaN and for text with spaces or zero bytes
 ---@field murmur2 fun(s: string, seed: integer): integer
@@ -129,6 +131,8 @@
 ---@field rank fun(self: redis.Map, key: string): integer, boolean the rank that the key has or would have, and whether it exists
 ---@field at fun(self: redis.Map, rank: integer): string?, string? the key and value at a rank; -1 is the last
 ---@field range fun(self: redis.Map, from?: string, to?: string, limit?: integer, reverse?: boolean): string[], string[]
+---@field values fun(self: redis.Map, from?: string, to?: string, limit?: integer, reverse?: boolean): string[] range without the keys
+---@field numbers fun(self: redis.Map, from?: string, to?: string, limit?: integer, reverse?: boolean): redis.Array values as f64, or NaN
 ---@field slice fun(self: redis.Map, first: integer, last: integer, reverse?: boolean): string[], string[]
 ---@field scan fun(self: redis.Map, cursor: integer, count: integer): integer, string[], string[] the next cursor or 0, keys and values
 ---@field delete_range fun(self: redis.Map, from?: string, to?: string, limit?: integer): integer
@@ -137,6 +141,7 @@
 ---@alias redis.Element number|redis.Int64
 ---@alias redis.Reduction fun(self: redis.Array, first?: integer, last?: integer): redis.Element?
 ---@alias redis.Product fun(self: redis.Array, other: redis.Array, first?: integer, last?: integer): number
+---@alias redis.Merge 'band'|'bor'|'bxor'|'bandnot'
 ---@alias redis.Combination fun(self: redis.Array, other: redis.Array): redis.Array
 
 ---@class redis.Array
@@ -155,7 +160,7 @@
 ---@field sort fun(self: redis.Array, follower?: redis.Array): redis.Array
 ---@field add fun(self: redis.Array, other: redis.Array|redis.Element, weight?: redis.Element, overflow?: 'error'|'saturate'): redis.Array
 ---@field accumulate fun(self: redis.Array): redis.Array replaces each element by the sum up to it
----@field merge fun(self: redis.Array, other: redis.Array, operation: 'band'|'bor'|'bxor'|'bandnot'): redis.Array of two sorted sets
+---@field merge fun(self: redis.Array, other: redis.Array, operation: redis.Merge): redis.Array of two sorted sets
 ---@field band redis.Combination
 ---@field bor redis.Combination
 ---@field bxor redis.Combination
