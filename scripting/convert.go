@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -29,7 +30,11 @@ func (r *Runtime) reply(out command.Reply, v lua.Value, depth int) {
 		r.replyTable(out, v.Table(), depth)
 	default:
 		r.room(0)
-		r.replySimple(out, v)
+		if rows, ok := v.Host().(*module.Rows); ok {
+			rows.Reply(out, func() { r.room(0) })
+		} else {
+			r.replySimple(out, v)
+		}
 	}
 }
 
