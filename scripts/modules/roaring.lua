@@ -15,7 +15,7 @@ local CHUNK_SIZE, check, join = store.CHUNK_SIZE, module.check, text.join
 
 local MAX_REPLY, MAX_RANGE = 100000000, 2 ^ 32 -- integers
 local REPLY_BYTES = 32 -- of memory for each integer in a reply
-local FEW = 2 -- so many changes of a container are faster one by one
+local SHORT_REPLY = 32 -- integers, up to which a Lua list is faster than module.rows
 local PER_COMMAND = 1000 -- integers in a command for a replica; unpack takes a few thousand at most
 local NO_KEY, NOT_A_BIT = 'Roaring: key does not exist', ': must be either 0 or 1'
 
@@ -30,7 +30,7 @@ local Bitmap64 = module.type{
 }
 
 local function check_size(count, limit)
-  check(count <= limit, string.format('Roaring: range too large: maximum %d elements', limit))
+  if count > limit then check(false, string.format('Roaring: range too large: maximum %d elements', limit)) end
 end
 
 local function check_bit(bit, name)
@@ -46,30 +46,31 @@ local function set_all(bitmap, integers, on, split, name)
   local chunks, lows_of, before = {}, {}, bitmap.count
   for i = 1, #integers do
     local chunk, low = split(integers[i], name)
-    if not lows_of[chunk] then chunks[#chunks + 1], lows_of[chunk] = chunk, {} end
-    table.insert(lows_of[chunk], low)
+    local lows = lows_of[chunk]
+    if lows then lows[#lows + 1] = low else chunks[#chunks + 1], lows_of[chunk] = chunk, {low} end
   end
   local scratch
-  for _, chunk in ipairs(chunks) do
-    local lows = lows_of[chunk]
-    if #lows > FEW then
-      scratch = scratch or store.new_scratch()
-      store.set_many(bitmap, chunk, lows, on, scratch)
-    else
-      for i = 1, #lows do store.set(bitmap, chunk, lows[i], on) end
-    end
-  end
+  for i = 1, #chunks do scratch = store.set_many(bitmap, chunks[i], lows_of[chunks[i]], on, scratch) end
   return math.abs(bitmap.count - before)
 end
 
 -- Returns up to `count` integers, after skipping some.
 local function integers_of(bitmap, skip, count)
-  local reply = {}
   count = math.max(0, math.min(count, bitmap.count - skip))
   check_size(count, MAX_REPLY)
   module.charge(count * REPLY_BYTES)
-  algebra.each(bitmap, skip, count, function(chunk, low) reply[#reply + 1] = join(chunk, low) end)
-  return reply
+  local packed = count > SHORT_REPLY and store.extreme(bitmap, true) < CHUNK_SIZE
+  local reply, n = packed and module.array('u32', count) or {}, 0
+  algebra.each(bitmap, skip, count, function(chunk, lows, first, last)
+    local out, shift, base = reply, n + 1 - first, chunk * CHUNK_SIZE
+    if chunk < CHUNK_SIZE then
+      for i = first, last do out[shift + i] = base + lows[i] end
+    else
+      for i = first, last do out[shift + i] = join(chunk, lows[i]) end
+    end
+    n = shift + last
+  end)
+  return packed and module.rows(reply) or reply
 end
 
 -- Returns an empty bitmap in place of the key's own. As with SET, its TTL is gone.
@@ -193,7 +194,9 @@ local function declare_strings(command, Type)
     check_size(size, MAX_REPLY)
     module.charge(2 * size)
     local digits, one = module.array('u8', size):fill(string.byte('0')), string.byte('1')
-    algebra.each(bitmap, 0, bitmap.count, function(chunk, low) digits[chunk * CHUNK_SIZE + low + 1] = one end)
+    algebra.each(bitmap, 0, bitmap.count, function(chunk, lows, first, last)
+      for i = first, last do digits[chunk * CHUNK_SIZE + lows[i] + 1] = one end
+    end)
     return digits:bytes()
   end)
 end
@@ -270,10 +273,10 @@ local function declare_algebra(command, Type, split, prefix)
   command('CONTAINS key other:readkey [mode]', 'Returns whether a bitmap has any integer of another, or ALL, ALL_STRICT or EQ.',
     {'no-writes'}, function(key, other, mode)
       local a, b = open_both(key, other)
-      check(not mode or mode == 'ALL' or mode == 'ALL_STRICT' or mode == 'EQ', 'ERR invalid mode argument: ' .. (mode or ''):sub(1, 200))
-      local common = algebra.common(a, b)
-      if not mode then return common > 0 and 1 or 0 end
-      return common == b.count and (mode == 'ALL' or (mode == 'EQ') == (a.count == b.count)) and 1 or 0
+      if not mode then return algebra.common(a, b, 'any') > 0 and 1 or 0 end
+      if mode ~= 'ALL' and mode ~= 'ALL_STRICT' and mode ~= 'EQ' then check(false, 'ERR invalid mode argument: ' .. mode:sub(1, 200)) end
+      local possible = a.count >= b.count and (mode == 'ALL' or (mode == 'EQ') == (a.count == b.count))
+      return possible and algebra.common(a, b, 'all') == b.count and 1 or 0
     end)
 
   command('JACCARD key other:readkey', 'Divides the size of the intersection by that of the union.', {'no-writes'}, function(key, other)

@@ -6,24 +6,24 @@ local store = redis.require('roaring_store')
 local CHUNK_SIZE, LIST, RUNS, BITSET = store.CHUNK_SIZE, store.LIST, store.RUNS, store.BITSET
 local form, expand, compress, new_scratch = store.form, store.expand, store.compress, store.new_scratch
 
-local MERGE_BYTES = 4096 -- up to so much work, merging lists is faster than a bitset
+local MERGE_BYTES, u16, merge, chunk_of = store.MERGE_BYTES, store.u16, module.merge, module.unkey
 
--- Iterates over the chunks that any of the bitmaps has. With each comes a list of their entries, in which false stands for none.
+-- Iterates over the encoded chunks that any of the bitmaps has. With each comes a list of their entries, in which false stands for none.
 local function aligned(bitmaps)
-  local iterators, chunks, upcoming, entries = {}, {}, {}, {}
-  for i, bitmap in ipairs(bitmaps) do
-    iterators[i] = bitmap and store.containers(bitmap)
-    if bitmap then chunks[i], upcoming[i] = iterators[i]() end
+  local n, iterators, keys, upcoming, entries = #bitmaps, {}, {}, {}, {}
+  for i = 1, n do
+    iterators[i] = bitmaps[i] and store.keyed(bitmaps[i])
+    if bitmaps[i] then keys[i], upcoming[i] = iterators[i]() end
   end
   return function()
-    local lowest
-    for i = 1, #bitmaps do
-      if chunks[i] and (not lowest or chunks[i] < lowest) then lowest = chunks[i] end
+    local lowest = keys[1]
+    for i = 2, n do
+      local key = keys[i]
+      if key and key ~= lowest and (not lowest or key < lowest) then lowest = key end
     end
     if not lowest then return nil end
-    for i = 1, #bitmaps do
-      entries[i] = chunks[i] == lowest and upcoming[i]
-      if entries[i] then chunks[i], upcoming[i] = iterators[i]() end
+    for i = 1, n do
+      if keys[i] == lowest then entries[i], keys[i], upcoming[i] = upcoming[i], iterators[i]() else entries[i] = false end
     end
     return lowest, entries
   end
@@ -31,10 +31,14 @@ end
 
 -- The work of one operation has the list `sources`, their `entries` for the current chunk, and the scratch bitsets `result` and `spare`.
 
+local function begin_chunk(work, entries)
+  work.entries, work.result, work.spare = entries, work.result or new_scratch(), work.spare or new_scratch()
+end
+
 -- Returns the words of a source's container, which are valid until the next call.
 local function operand(work, i)
   local source, entry = work.sources[i], work.entries[i]
-  if entry and form(entry) == BITSET then return store.bitset_of(source, entry):array('u32') end
+  if entry and form(entry) == BITSET then return store.bitset_of(source, entry):array('i32') end
   return expand(work.spare, source, entry).words
 end
 
@@ -59,17 +63,49 @@ local function exactly_one(work)
   end
 end
 
--- An operation is a fold with `method`, or else has a function `combine`. If only one source has a chunk, `keeps_first` or `keeps_other`
--- says whether that container is the result.
-local function operation(name)
+-- The next two functions are `fold` and `exactly_one` for entries that are lists. They return such an entry.
+
+local function fold_lists(entries, method, first)
+  local result = entries[first] or ''
+  for i = first + 1, #entries do result = merge('u16', result, entries[i] or '', method) end
+  return result
+end
+
+local function exactly_one_list(entries)
+  local once = entries[1] or ''
+  local seen = once
+  for i = 2, #entries do
+    local list = entries[i] or ''
+    once = merge('u16', merge('u16', once, list, 'bandnot'), merge('u16', list, seen, 'bandnot'), 'bor')
+    seen = merge('u16', seen, list, 'bor')
+  end
+  return once
+end
+
+-- An operation is a fold with `method`; or the union of all sources but the first, combined with the first by `last`; or else ONE.
+-- If only one source has a chunk, `keeps_first` or `keeps_other` says whether that container is the result.
+local function operation(name, count)
   if name == 'AND' then return {method = 'band'} end
   if name == 'OR' then return {method = 'bor', keeps_first = true, keeps_other = true} end
-  if name == 'XOR' then return {method = 'bxor', keeps_first = true, keeps_other = true} end
+  if name == 'XOR' or name == 'ONE' and count == 2 then return {method = 'bxor', keeps_first = true, keeps_other = true} end
   if name == 'DIFF' then return {method = 'bandnot', keeps_first = true} end
-  if name == 'DIFF1' then return {combine = function(work) fold(work, 'bor', 2):bandnot(operand(work, 1)) end, keeps_other = true} end
-  if name == 'ANDOR' then return {combine = function(work) fold(work, 'bor', 2):band(operand(work, 1)) end} end
+  if name == 'DIFF1' then return {last = 'bandnot', keeps_other = true} end
+  if name == 'ANDOR' then return {last = 'band'} end
   module.check(name == 'ONE', 'ERR syntax error')
-  return {combine = exactly_one, keeps_first = true, keeps_other = true}
+  return {keeps_first = true, keeps_other = true}
+end
+
+local function combine_lists(op, entries)
+  if op.method then return fold_lists(entries, op.method, 1) end
+  if op.last then return merge('u16', fold_lists(entries, 'bor', 2), entries[1] or '', op.last) end
+  return exactly_one_list(entries)
+end
+
+local function combine_bitsets(op, work)
+  if op.method then return fold(work, op.method, 1) end
+  if not op.last then return exactly_one(work) end
+  local words = fold(work, 'bor', 2)
+  words[op.last](words, operand(work, 1))
 end
 
 -- Returns the index of the only entry of a list, or nil; whether any of them has runs; and whether they are short lists.
@@ -78,48 +114,56 @@ local function survey(entries)
   for i = 1, #entries do
     local entry = entries[i]
     if entry then
-      local kind = form(entry)
-      count, index, has_runs, bytes = count + 1, i, has_runs or kind == RUNS, bytes + (kind == LIST and #entry or math.huge)
+      count, index, bytes = count + 1, i, bytes + #entry
+      if #entry % 2 == 1 then has_runs, bytes = has_runs or form(entry) == RUNS, math.huge end
     end
   end
-  return count == 1 and index or nil, has_runs, bytes * #entries <= MERGE_BYTES
-end
-
--- Is `fold` for lists, without a bitset.
-local function merge(entries, method)
-  local result = module.array('u16', entries[1] or '')
-  for i = 2, #entries do result = result:merge(module.array('u16', entries[i] or ''), method) end
-  return result
+  return count == 1 and index or nil, has_runs, bytes * #entries <= 2 * MERGE_BYTES
 end
 
 -- Stores an operation's result in a target that is empty or one of the sources. A missing source is false.
 local function combine(name, target, sources)
-  local op, work = operation(name), {sources = sources, result = new_scratch(), spare = new_scratch()}
-  for chunk, entries in aligned(sources) do
+  local op, work, fresh, added = operation(name, #sources), {sources = sources}, target.count == 0, 0
+  local map = target:map(store.CONTAINERS)
+  for key, entries in aligned(sources) do
     local only, has_runs, short = survey(entries)
-    if only then
-      local kept = only == 1 and op.keeps_first or only > 1 and op.keeps_other
-      store.copy(target, chunk, sources[only], kept and entries[only])
-    elseif short and op.method then
-      local lows = merge(entries, op.method)
-      store.put(target, chunk, lows:bytes(), #lows)
+    local list
+    if only and not (only == 1 and op.keeps_first or only > 1 and op.keeps_other) then
+      list = ''
+    elseif short then
+      list = only and entries[only] or combine_lists(op, entries)
+    elseif only then
+      store.copy(target, chunk_of(key), sources[only], entries[only])
     else
-      work.entries = entries
-      if op.method then fold(work, op.method, 1) else op.combine(work) end
-      compress(target, chunk, work.result, has_runs)
+      begin_chunk(work, entries)
+      combine_bitsets(op, work)
+      compress(target, chunk_of(key), work.result, has_runs)
+    end
+    if list and not fresh then
+      store.put(target, chunk_of(key), list, #list / 2)
+    elseif list and list ~= '' then -- there is nothing to replace
+      map:set(key, list)
+      added = added + #list / 2
     end
   end
+  if added > 0 then target.count = target.count + added end
 end
 
--- Returns the number of integers that two bitmaps share.
-local function common(a, b)
-  local count, work = 0, {sources = {a, b}, result = new_scratch(), spare = new_scratch()}
+-- Returns the number of integers that two bitmaps share. It ends early with a lower number as soon as it has found one, if `goal` is
+-- 'any', or has missed one of b, if it is 'all'.
+local function common(a, b, goal)
+  local count, work = 0, {sources = {a, b}}
   for _, entries in aligned(work.sources) do
-    if entries[1] and entries[2] then
-      work.entries = entries
+    local x, y, shared = entries[1], entries[2], 0
+    if x and y and #x % 2 + #y % 2 == 0 and #x + #y <= MERGE_BYTES then
+      shared = #merge('u16', x, y, 'band') / 2
+    elseif x and y then
+      begin_chunk(work, entries)
       fold(work, 'band', 1)
-      count = count + work.result.bits:count_bits()
+      shared = work.result.bits:count_bits()
     end
+    count = count + shared
+    if goal and (goal == 'any' and shared > 0 or goal == 'all' and shared < store.cardinality(b, y)) then break end
   end
   return count
 end
@@ -160,25 +204,35 @@ local function optimize(bitmap)
   for chunk, entry in store.containers(bitmap) do compress(bitmap, chunk, expand(scratch, bitmap, entry), true) end
 end
 
+-- Returns the smallest low part that a container lacks, or CHUNK_SIZE.
+local function first_gap(bitmap, entry)
+  if form(entry) == BITSET then return store.bitset_of(bitmap, entry):next_bit(0, false) or CHUNK_SIZE end
+  if form(entry) == RUNS then return u16(entry, 1) > 0 and 0 or u16(entry, 3) + 1 end
+  local low = 0
+  while 2 * low < #entry and u16(entry, 2 * low + 1) == low do low = low + 1 end
+  return low
+end
+
 -- Returns the chunk and the low part of the smallest integer that a bitmap lacks.
 local function first_absent(bitmap)
   local expected = 0
   for chunk, entry in store.containers(bitmap) do
     if chunk > expected then break end
-    if store.cardinality(bitmap, entry) < CHUNK_SIZE then return chunk, expand(new_scratch(), bitmap, entry).bits:next_bit(0, false) end
+    local low = first_gap(bitmap, entry)
+    if low < CHUNK_SIZE then return chunk, low end
     expected = chunk + 1
   end
   return expected, 0
 end
 
--- Calls visit(chunk, low) for `count` integers in ascending order, after skipping some.
+-- Calls visit(chunk, lows, first, last) with the ranges of arrays that hold `count` integers in ascending order, after skipping some.
 local function each(bitmap, skip, count, visit)
   for chunk, entry in store.containers(bitmap) do
     if count == 0 then return end
     local size = store.cardinality(bitmap, entry)
     if skip < size then
-      local lows, last = store.lows(bitmap, entry), math.min(size, skip + count)
-      for i = skip + 1, last do visit(chunk, lows[i]) end
+      local last = math.min(size, skip + count)
+      visit(chunk, store.lows(bitmap, entry), skip + 1, last)
       count = count - (last - skip)
     end
     skip = math.max(0, skip - size)

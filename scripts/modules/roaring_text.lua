@@ -20,6 +20,8 @@ local function split32(n, name)
 end
 
 local function split64(text, name)
+  local n = #text <= EXACT_DIGITS and not text:find('%D') and tonumber(text)
+  if n then return (n - n % CHUNK_SIZE) / CHUNK_SIZE, n % CHUNK_SIZE end
   local digits = text:match('^%+?(%d+)$') or module.check(false, invalid(name, 64))
   local head, tail = 0, tonumber(digits)
   if #digits > EXACT_DIGITS then head, tail = tonumber(digits:sub(1, -TAIL_DIGITS - 1)), tonumber(digits:sub(-TAIL_DIGITS)) end
