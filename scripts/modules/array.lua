@@ -10,7 +10,7 @@ local find, tonumber = redis.lua.string.find, redis.lua.tonumber
 
 local SMALL, HALF = 2 ^ 50, 2 ^ 32
 local END = int64.new(-1) -- 2^64 - 1: a length or a cursor, but never the index of an element
-local BATCH = 256 -- elements that a scan holds at once
+local BATCH, NUMBERS = 256, 2048 -- elements that a scan holds at once: as strings, and as numbers
 local BAD_INDEX = 'ERR invalid array index'
 
 local function narrow(i) return i >= 0 and i < SMALL and tonumber(i) or i end
@@ -104,28 +104,41 @@ end
 
 local function highest(elements) return index_of((elements:at(-1))) end
 
--- Calls visit(slots, values) for the elements of a range, a batch at a time, until it returns true.
-local function each_batch(elements, low, high, reverse, visit)
-  local from, to, size = slot(low), slot(high), 8
+-- Calls visit(values, rank of the first) for the elements of a range, a batch at a time, until it returns true. With `numbers`, a batch
+-- comes from map:numbers.
+local function each_list(elements, low, high, reverse, numbers, visit)
+  local from, to, size = slot(low), slot(high), numbers and NUMBERS or 16
+  local rank, found = elements:rank(reverse and to or from)
+  if reverse and not found then rank = rank - 1 end
   while true do
-    local slots, values = elements:range(from, to, size, reverse)
-    local last = slots[size]
-    if visit(slots, values) or not last or last == (reverse and from or to) then return end
-    if reverse then to = slot(plus(index_of(last), -1)) else from = last .. '\0' end
-    size = #values[size] > 4096 and 8 or math.min(4 * size, BATCH)
+    local values = (numbers and elements.numbers or elements.values)(elements, from, to, size, reverse)
+    if visit(values, rank) or #values < size then return end
+    rank = rank + (reverse and -size or size)
+    local following = rank > 0 and elements:at(rank)
+    if not following then return end
+    if reverse then to = following else from = following end
+    if not numbers then size = #values[size] > 4096 and 8 or math.min(4 * size, BATCH) end
   end
+end
+
+-- Returns the encoded index of a word.
+local function parse_slot(text)
+  local i = #text < 16 and not find(text, '%D') and tonumber(text)
+  return i and encode(i) or slot(parse_index(text))
 end
 
 local function save(a, write)
   local elements, at = a:map(1), cursor(a)
   write('ii', elements:count(), at == 0 and 0 or 1)
   if at ~= 0 then write('q', halves(plus(at, -1))) end
-  each_batch(elements, 0, END, false, function(slots, values)
+  local slots, values = elements:range(nil, nil, 8)
+  while slots[1] do
     for k = 1, #slots do
       local high, low = halves(index_of(slots[k]))
       write('qs', high, low, values[k])
     end
-  end)
+    slots, values = elements:range(slots[#slots] .. '\0', nil, #values[#slots] > 4096 and 8 or math.min(4 * #slots, BATCH))
+  end
 end
 
 local function load_array(a, read)
@@ -143,7 +156,7 @@ end
 local Array = module.type{name = 'array', version = 880, fields = {'cursor_high', 'cursor_low'}, rdb = {save = save, load = load_array}}
 
 redis.export{
-  Array = Array, END = END, narrow = narrow, less = less, plus = plus, minus = minus, modulo = modulo, slot = slot, index_of = index_of,
-  parse_unsigned = parse_unsigned, parse_index = parse_index, ordered = ordered, parse_range = parse_range, index_reply = index_reply,
-  cursor = cursor, seek = seek, highest = highest, each_batch = each_batch,
+  Array = Array, END = END, SMALL = SMALL, narrow = narrow, less = less, plus = plus, minus = minus, modulo = modulo, slot = slot,
+  parse_unsigned = parse_unsigned, parse_index = parse_index, parse_slot = parse_slot, ordered = ordered, parse_range = parse_range,
+  index_of = index_of, index_reply = index_reply, cursor = cursor, seek = seek, highest = highest, each_list = each_list,
 }

@@ -6,7 +6,7 @@ local check, null = module.check, module.null
 local array = redis.require('array')
 local open, END, cursor, highest = array.Array.open, array.END, array.cursor, array.highest
 local less, plus, minus, slot, index_of = array.less, array.plus, array.minus, array.slot, array.index_of
-local parse_index, parse_range, index_reply = array.parse_index, array.parse_range, array.index_reply
+local parse_slot, parse_range, index_reply = array.parse_slot, array.parse_range, array.index_reply
 
 local MAX_RANGE, NULL_BYTES = 1000000, 16
 local SLICE, MAX_SPARSE = 4096, 10 -- Redis's defaults
@@ -16,8 +16,8 @@ module.command{
   summary = 'Returns the value at an index of an array.',
   flags = {'no-writes', 'fast'},
   callback = function(key, index)
-    local a, at = open(key), parse_index(index)
-    return a and a:map(1):get(slot(at))
+    local a, at = open(key), parse_slot(index)
+    return a and a:map(1):get(at)
   end,
 }
 
@@ -29,8 +29,8 @@ module.command{
     local a = open(key)
     local elements = a and a:map(1)
     for k = 1, #list do
-      local at = parse_index(list[k])
-      list[k] = elements and elements:get(slot(at)) or null
+      local at = parse_slot(list[k])
+      list[k] = elements and elements:get(at) or null
     end
     return list
   end,
@@ -39,7 +39,13 @@ module.command{
 -- Returns the value or null for each of the n indexes that end at `high`. The array may be nil.
 local function window(a, high, n, reverse)
   local low, slots, values = plus(high, 1 - n), nil, nil
-  if a then slots, values = a:map(1):range(slot(low), slot(high), n, reverse) else slots, values = {}, {} end
+  if a then
+    local elements, from, to = a:map(1), slot(low), slot(high)
+    if elements:count(from, to) == n then return elements:values(from, to, n, reverse) end
+    slots, values = elements:range(from, to, n, reverse)
+  else
+    slots, values = {}, {}
+  end
   if #values == n then return values end
   module.charge((n - #values) * NULL_BYTES)
   local list = {}
@@ -134,9 +140,8 @@ module.command{
 local function count_slices(elements)
   local sparse, dense, rank = {slices = 0, values = 0}, {slices = 0, values = 0}, 1
   while rank <= elements:count() do
-    local first = elements:at(rank)
-    local i = index_of(first)
-    local n = elements:count(first, slot(plus(i, SLICE - 1 - array.modulo(i, SLICE))))
+    local i = index_of((elements:at(rank)))
+    local n = elements:count(nil, slot(plus(i, SLICE - 1 - array.modulo(i, SLICE)))) - rank + 1
     local kind = n > MAX_SPARSE and dense or sparse
     kind.slices, kind.values, rank = kind.slices + 1, kind.values + n, rank + n
   end

@@ -4,6 +4,7 @@
 local module = redis.register_module{name = 'array', version = 80800, category = 'array'}
 local check, int64 = module.check, redis.int64
 local array = redis.require('array')
+local find, lower = redis.lua.string.find, redis.lua.string.lower
 
 local MAX_PREDICATES, MAX_EXPRESSION, SYNTAX = 250, 2048, 'ERR syntax error'
 
@@ -49,7 +50,7 @@ local function new_test(kind, pattern, nocase)
   end
   if nocase then pattern = pattern:lower() end
   if kind == 'EXACT' then return function(_, text) return text == pattern end end
-  if kind == 'MATCH' then return function(_, text) return text:find(pattern, 1, true) ~= nil end end
+  if kind == 'MATCH' then return function(_, text) return find(text, pattern, 1, true) ~= nil end end
   return function(_, text) return (text ~= '' or pattern == '') and module.match(pattern, text) end -- in Redis, * needs a byte
 end
 
@@ -81,15 +82,34 @@ local function parse_query(words)
   end
   check(#predicates > 0, SYNTAX)
   for k, p in ipairs(predicates) do q.tests[k] = new_test(p[1], p[2], q.nocase) end
+  if #predicates == 1 and not q.nocase then q.only, q.pattern = predicates[1][1], predicates[1][2] end
   return q
 end
 
 local function accepts(q, value)
-  local tests, all, text = q.tests, q.all, q.nocase and value:lower() or value
+  local tests, all, text = q.tests, q.all, q.nocase and lower(value) or value
   for k = 1, #tests do
     if tests[k](value, text) ~= all then return not all end
   end
   return all
+end
+
+-- Returns the first position from `first` on whose value the query accepts, or nil. A single test needs no call of `accepts`.
+local function next_match(q, values, first)
+  local kind, pattern = q.only, q.pattern
+  if kind == 'EXACT' then
+    for k = first, #values do
+      if values[k] == pattern then return k end
+    end
+  elseif kind == 'MATCH' then
+    for k = first, #values do
+      if find(values[k], pattern, 1, true) then return k end
+    end
+  else
+    for k = first, #values do
+      if accepts(q, values[k]) then return k end
+    end
+  end
 end
 
 -- Returns false for the highest index, which is not known yet.
@@ -105,15 +125,16 @@ module.command{
     for k, word in ipairs(rest or {}) do words[k + 2] = word end
     local q, a = parse_query(words), array.Array.open(key)
     if not a then return found end
-    local last = array.highest(a:map(1))
+    local elements = a:map(1)
+    local last = not (from and to) and array.highest(elements)
     local low, high, reverse = array.ordered(from or last, to or last)
-    array.each_batch(a:map(1), low, high, reverse, function(slots, values)
-      for k = 1, #values do
-        if accepts(q, values[k]) then
-          local index = array.index_reply(array.index_of(slots[k]))
-          found[#found + 1] = q.withvalues and {index, values[k]} or index
-          if #found == q.limit then return true end
-        end
+    array.each_list(elements, low, high, reverse, false, function(values, rank)
+      local k = next_match(q, values, 1)
+      while k do
+        local index = array.index_reply(array.index_of((elements:at(reverse and rank + 1 - k or rank + k - 1))))
+        found[#found + 1] = q.withvalues and {index, values[k]} or index
+        if #found == q.limit then return true end
+        k = next_match(q, values, k + 1)
       end
     end)
     return found

@@ -6,14 +6,15 @@ local check, notify = module.check, module.notify
 local array = redis.require('array')
 local open, create, END, cursor, seek, highest = array.Array.open, array.Array.create, array.END, array.cursor, array.seek, array.highest
 local less, plus, minus, modulo, slot = array.less, array.plus, array.minus, array.modulo, array.slot
-local parse_index, index_reply = array.parse_index, array.index_reply
+local parse_index, parse_slot, index_reply, SMALL, encode = array.parse_index, array.parse_slot, array.index_reply, array.SMALL, module.key
 
 -- Stores values at consecutive indexes, and returns how many of those were empty.
 local function put(elements, at, value, more)
   local added = elements:set(slot(at), value) and 1 or 0
   if not more then return added end
+  local small = at >= 0 and at < SMALL - #more
   for k = 1, #more do
-    if elements:set(slot(plus(at, k)), more[k]) then added = added + 1 end
+    if elements:set(small and encode(at + k) or slot(plus(at, k)), more[k]) then added = added + 1 end
   end
   return added
 end
@@ -21,7 +22,7 @@ end
 local function fits(at, more) return at >= 0 or less(more and #more or 0, minus(END, at)) end
 
 local function parse_slots(words)
-  for k = 1, #words do words[k] = slot(parse_index(words[k])) end
+  for k = 1, #words do words[k] = parse_slot(words[k]) end
   return words
 end
 
@@ -145,10 +146,11 @@ module.command{
       at = cursor(a)
       if size ~= length and (less(size, length) or at ~= 0 and less(at, length)) then at = straighten(elements, at, length, size) end
     end
+    local small = size < SMALL and at >= 0 and at < SMALL
     for k = 0, more and #more or 0 do
-      last = modulo(at, size)
-      elements:set(slot(last), k == 0 and value or more[k])
-      at = plus(last, 1)
+      last = small and at % size or modulo(at, size)
+      elements:set(small and encode(last) or slot(last), k == 0 and value or more[k])
+      at = small and last + 1 or plus(last, 1)
     end
     seek(a, at)
     notify('arring', key)
