@@ -196,7 +196,8 @@ end
 local function each_run(s, from, to, reverse, visit)
   from = later(from, horizon(s))
   if from > to then return false end
-  local first, last = run_at(s, from), run_at(s, to)
+  local first, last = 1, 1
+  if s.sealed > 0 then first, last = run_at(s, from), run_at(s, to) end
   for rank = reverse and last or first, reverse and first or last, reverse and -1 or 1 do
     local times, values = get_run(s, rank)
     local i, j = within(times, from, to)

@@ -11,21 +11,19 @@ local each_run = store.each_run
 
 local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13
 local COUNT_NAN, COUNT_ALL = 14, 15
-local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa countnan countall'
-local SMALL = 2 ^ -64
+local AGGREGATORS = {'min', 'max', 'sum', 'avg', 'count', 'first', 'last', 'range', 'std.p', 'std.s', 'var.p', 'var.s', 'twa', 'countnan',
+  'countall'}
+local SMALL, HUGE = 2 ^ -64, 1 / 0
 local PAIR_BYTES = 128 -- of a time and a value, or of a label, in a reply
+local MANY_ROWS = 8 -- from so many on, module.rows is faster than a table for each
 
--- Returns the place of a word in a list with spaces, in any case.
+-- Returns the place of a word in a list, in any case.
 local function place_of(word, list)
-  local n = 0
   word = word:lower()
-  for known in list:gmatch('%S+') do
-    n = n + 1
-    if known == word then return n end
+  for n = 1, #list do
+    if list[n] == word then return n end
   end
 end
-
-local function word_at(n, list) return list:match(('%S+ '):rep(n - 1) .. '(%S+)') end
 
 local function counts(kind) return kind == COUNT or kind >= COUNT_NAN end
 
@@ -38,7 +36,7 @@ local function bucket_bounds(time, duration, align)
 end
 
 local function new_bucket(start, last)
-  return {start = start, last = last, n = 0, sum = 0, scale = 1, squares = 0, min = math.huge, max = -math.huge}
+  return {start = start, last = last, n = 0, sum = 0, scale = 1, squares = 0, min = HUGE, max = -HUGE}
 end
 
 local function include(b, kind, time, value)
@@ -53,8 +51,23 @@ local function include(b, kind, time, value)
   if value > b.max then b.max = value end
 end
 
+-- Includes a run for a time-weighted average. Its times are numbers, so that the loop can be compiled.
+local function include_area(b, times, values, i, j)
+  if b.n == 0 then
+    include(b, TWA, times[i], values[i])
+    i = i + 1
+  end
+  local area, time, value = b.area, tonumber(b.t2), b.v2
+  for k = i, j do
+    area = area + (value + values[k]) * (times[k] - time) / 2
+    time, value = times[k], values[k]
+  end
+  b.n, b.area, b.t2, b.v2 = b.n + j - i + 1, area, time, value
+end
+
 -- Includes a run, and computes only what the aggregator needs.
 local function include_run(b, kind, times, values, i, j)
+  if kind == TWA and type(times[j]) == 'number' then return include_area(b, times, values, i, j) end
   if kind == MIN or kind == MAX or kind == RANGE then
     if kind ~= MAX then b.min = math.min(b.min, values:min(i, j) or b.min) end
     if kind ~= MIN then b.max = math.max(b.max, values:max(i, j) or b.max) end
@@ -166,18 +179,44 @@ local function value_reply(x)
   return x ~= x and 'NaN' or x > 0 and 'Infinity' or '-Infinity'
 end
 
-local function raw_samples(s, q, extra)
+-- Appends rows of a time and a value to a list that has n, and returns the new number.
+local function append_samples(samples, n, times, values, reverse)
+  for k = reverse and #times or 1, reverse and 1 or #times, reverse and -1 or 1 do
+    n = n + 1
+    samples[n] = {times[k], value_reply(values[k])}
+  end
+  return n
+end
+
+-- Returns the reply for arrays of times and values.
+local function rows_reply(times, values)
+  local sum = values:sum()
+  if sum - sum == 0 or module.protocol() == 3 then return module.rows(times, values) end
+  local samples = {}
+  append_samples(samples, 0, times:list(), values:list())
+  return samples
+end
+
+local function reversed_samples(s, q, extra)
   local samples, n, count = {}, 0, q.count
-  each_match(s, q, extra, q.from, q.to, q.reverse, function(times, values, i, j)
-    if q.reverse then i = math.max(i, j - (count - n) + 1) else j = math.min(j, i + (count - n) - 1) end
-    times, values = times:list(i, j), values:list(i, j)
-    for k = q.reverse and #times or 1, q.reverse and 1 or #times, q.reverse and -1 or 1 do
-      n = n + 1
-      samples[n] = {times[k], value_reply(values[k])}
-    end
+  each_match(s, q, extra, q.from, q.to, true, function(times, values, i, j)
+    i = math.max(i, j - (count - n) + 1)
+    n = append_samples(samples, n, times:list(i, j), values:list(i, j), true)
     return n == count
   end)
   return samples
+end
+
+local function raw_samples(s, q, extra)
+  if q.reverse then return reversed_samples(s, q, extra) end
+  local all_times, all_values, n, count = {}, {}, 0, q.count
+  each_match(s, q, extra, q.from, q.to, false, function(times, values, i, j)
+    j = math.min(j, i + (count - n) - 1)
+    all_times[#all_times + 1], all_values[#all_values + 1], n = times:bytes(i, j), values:bytes(i, j), n + j - i + 1
+    return n == count
+  end)
+  if n == 0 then return {} end
+  return rows_reply(module.array('i64', table.concat(all_times)), module.array('f64', table.concat(all_values)))
 end
 
 -- Returns the time from which on a reverse query finds one more bucket than it needs.
@@ -198,19 +237,21 @@ local function index_after(times, time, i, j)
   return found and k + 1 or k
 end
 
--- Returns the buckets that have samples, oldest first. One more than the query's count gives the last its neighbor.
-local function fill_buckets(s, q, extra)
-  local buckets, b, kind, duration, align = {}, nil, q.kind, narrow(q.duration), narrow(q.align)
-  local from = q.reverse and q.count < math.huge and reverse_start(s, q, extra) or q.from
+-- Calls open(start, last, previous) for each bucket that has samples, oldest first, and fills the bucket that it returns. One more than
+-- the query's count gives the last its neighbor. Returns that last bucket.
+local function each_bucket(s, q, extra, open)
+  local b, kind, duration, align, count = nil, q.kind, narrow(q.duration), narrow(q.align), q.count
+  local from = q.reverse and count < math.huge and reverse_start(s, q, extra) or q.from
   local n, adjacent = 0, false
   each_match(s, q, extra, from, q.to, false, function(times, values, i, j)
+    if kind == TWA and times[#times] < EXACT then times = module.array('f64', #times):copy(times) end
     if b then -- it may continue in this run
       local stop = index_after(times, b.last, i, j)
       if stop > i then include_run(b, kind, times, values, i, stop - 1) end
       i = stop
     end
     while i <= j do
-      if n > q.count then return true end
+      if n > count then return true end
       local stop, start, last = i, nil, nil
       if adjacent and b.last < EXACT - duration then -- trying the next bucket is cheaper than reading a time, which allocates
         start, last = b.last + 1, b.last + duration
@@ -220,13 +261,41 @@ local function fill_buckets(s, q, extra)
         start, last = bucket_bounds(narrow(times[i]), duration, align)
         stop, adjacent = index_after(times, last, i, j), b and start - 1 == b.last
       end
-      b, n = new_bucket(start, last), n + 1
-      buckets[n] = b
+      b, n = open(start, last, b), n + 1
       include_run(b, kind, times, values, i, stop - 1)
       i = stop
     end
   end)
+  return b
+end
+
+local function fill_buckets(s, q, extra)
+  local buckets = {}
+  each_bucket(s, q, extra, function(start, last)
+    buckets[#buckets + 1] = new_bucket(start, last)
+    return buckets[#buckets]
+  end)
   return buckets
+end
+
+-- Is aggregated_samples for a forward query whose buckets do not depend on their neighbors. So one table serves for all of them.
+local function streamed_samples(s, q, extra)
+  local times, values, n, kind, shift = {}, {}, 0, q.kind, q.shift
+  local function close(b)
+    if not b or n == q.count then return end
+    n = n + 1
+    times[n], values[n] = shift == 0 and b.start or plus(b.start, shift), aggregate(b, kind)
+  end
+  close(each_bucket(s, q, extra, function(start, last, b)
+    if not b then return new_bucket(start, last) end
+    close(b)
+    b.start, b.last, b.n, b.sum, b.scale, b.squares, b.min, b.max, b.v1 = start, last, 0, 0, 1, 0, HUGE, -HUGE, nil
+    return b
+  end))
+  if n >= MANY_ROWS then return rows_reply(module.array('i64', times), module.array('f64', values)) end
+  local samples = {}
+  append_samples(samples, 0, times, values)
+  return samples
 end
 
 local function weighted_average(s, q, extra, buckets, k)
@@ -302,9 +371,10 @@ local function fill_column(s, q, extra, rows, column)
   end
 end
 
--- Returns the reply to a query: rows of a time, and a value for each aggregator.
+-- Returns the reply to a query: rows of a time, and a value for each aggregator. It need not be a table.
 local function run_query(s, q, extra)
   if not q.kind then return raw_samples(s, q, extra) end
+  if #q.kinds == 1 and not (q.empty or q.reverse or q.kind == TWA) then return streamed_samples(s, q, extra) end
   if #q.kinds == 1 and not (q.empty and (s.has_nan == 1 or q.kind == COUNT_NAN)) then return aggregated_samples(s, q, extra) end
   local numbers, nans = q.empty, q.empty -- which samples give a bucket a row
   for _, kind in ipairs(q.kinds) do numbers, nans = numbers or takes(kind, 0), nans or takes(kind, NAN) end
@@ -336,7 +406,7 @@ end
 redis.export{
   MIN = MIN, MAX = MAX, SUM = SUM, AVG = AVG, COUNT = COUNT, FIRST = FIRST, LAST = LAST, RANGE = RANGE, STD_P = STD_P, TWA = TWA,
   COUNT_NAN = COUNT_NAN, COUNT_ALL = COUNT_ALL, counts = counts, takes = takes,
-  AGGREGATORS = AGGREGATORS, SMALL = SMALL, PAIR_BYTES = PAIR_BYTES, place_of = place_of, word_at = word_at,
+  AGGREGATORS = AGGREGATORS, SMALL = SMALL, PAIR_BYTES = PAIR_BYTES, place_of = place_of,
   bucket_bounds = bucket_bounds, new_bucket = new_bucket, include = include, include_run = include_run, reach_back = reach_back,
   aggregate = aggregate, each_match = each_match, neighbor = neighbor, value_reply = value_reply, run_query = run_query, reduce = reduce,
 }

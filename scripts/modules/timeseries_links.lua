@@ -14,7 +14,8 @@
 
 local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
 local check = module.check
-local new_bucket = redis.require('timeseries_aggregate').new_bucket
+local aggregation = redis.require('timeseries_aggregate')
+local new_bucket, TWA = aggregation.new_bucket, aggregation.TWA
 
 local RULE, SOURCE, DESTINATION, ID, RESTORED = 128, 1, 2, 3, ''
 local MAX_LABELS, MAX_RULES = 2048, 1024
@@ -59,6 +60,21 @@ local function set_open_bucket(s, i, b)
   r:write(at + 56, struct.pack('<ddddddddd', b.n, b.sum, b.scale, b.squares, b.min, b.max, b.v1 or 0, b.v2 or 0, b.area or 0))
 end
 
+-- Does what `include` would for the open bucket of rule i, but in place. It returns false for anything unusual, and then changes nothing.
+local function extend_open_bucket(s, i, time, value)
+  local r, at = s:buffer(2), (i - 1) * RULE
+  local n, sum = r:f64(at + 56), r:f64(at + 64) + value
+  if n == 0 or sum - sum ~= 0 or r:f64(at) >= TWA or r:f64(at + 72) ~= 1 or time > r:i64(at + 32) then return false end
+  r:set_i64(at + 40, time)
+  r:set_f64(at + 56, n + 1)
+  r:set_f64(at + 64, sum)
+  r:set_f64(at + 80, r:f64(at + 80) + value * value)
+  if value < r:f64(at + 88) then r:set_f64(at + 88, value) end
+  if value > r:f64(at + 96) then r:set_f64(at + 96, value) end
+  r:set_f64(at + 112, value)
+  return true
+end
+
 local function add_rule(s, link, rule, b)
   local r, at, links = s:buffer(2), s.rules * RULE, unpack_list(s.links)
   check(s.rules < MAX_RULES, 'ERR TSDB: a series has at most 1024 rules')
@@ -83,5 +99,5 @@ end
 redis.export{
   SOURCE = SOURCE, DESTINATION = DESTINATION, ID = ID, RESTORED = RESTORED, MAX_LABELS = MAX_LABELS, unpack_list = unpack_list,
   pack_list = pack_list, links_of = links_of, link_term = link_term, restored_term = restored_term, index = index, get_rule = get_rule,
-  set_open_bucket = set_open_bucket, add_rule = add_rule, drop_rule = drop_rule,
+  set_open_bucket = set_open_bucket, extend_open_bucket = extend_open_bucket, add_rule = add_rule, drop_rule = drop_rule,
 }

@@ -2,7 +2,7 @@
 -- The arguments that both reading and writing commands take.
 
 local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
-local check, int64 = module.check, redis.int64
+local check, int64, byte = module.check, redis.int64, redis.lua.string.byte
 local store = redis.require('timeseries')
 local ZERO, FOREVER = store.ZERO, store.FOREVER
 local aggregation = redis.require('timeseries_aggregate')
@@ -14,7 +14,8 @@ local function open(key) return check(Series.open(key), 'ERR TSDB: the key does 
 -- Takes only what Redis takes, because a replica gets these words as they are.
 local function parse(text)
   local n = text and int64.parse(text)
-  return n and tostring(n) == text and n or nil
+  local first = n and byte(text, 1)
+  return n and (first >= 49 and first <= 57 or tostring(n) == text) and n or nil -- only a sign or a zero can be too much
 end
 
 local function parse_time(text)

@@ -7,7 +7,7 @@ local store = redis.require('timeseries')
 local ZERO, get_run, newest, count_unexpired = store.ZERO, store.get_run, store.newest, store.count_unexpired
 local aggregation = redis.require('timeseries_aggregate')
 local FIRST, LAST, TWA, AGGREGATORS = aggregation.FIRST, aggregation.LAST, aggregation.TWA, aggregation.AGGREGATORS
-local PAIR_BYTES, place_of, word_at, neighbor = aggregation.PAIR_BYTES, aggregation.place_of, aggregation.word_at, aggregation.neighbor
+local PAIR_BYTES, place_of, neighbor = aggregation.PAIR_BYTES, aggregation.place_of, aggregation.neighbor
 local value_reply, run_query, reduce = aggregation.value_reply, aggregation.run_query, aggregation.reduce
 local linking = redis.require('timeseries_links')
 local SOURCE, DESTINATION, unpack_list, get_rule = linking.SOURCE, linking.DESTINATION, linking.unpack_list, linking.get_rule
@@ -46,7 +46,7 @@ local function parse_filters(q, filters)
 end
 
 local function parse_alignment(q, word, from, to)
-  local place = place_of(word, '- start + end')
+  local place = place_of(word, {'-', 'start', '+', 'end'})
   q.align = place and (place <= 2 and q.from or q.to) or check(parse_time(word), 'ERR TSDB: unknown ALIGN parameter')
   check(q.kind, 'ERR TSDB: ALIGN parameter can only be used with AGGREGATION')
   check(not place or place > 2 or from ~= '-', 'ERR TSDB: start alignment can only be used with explicit start timestamp')
@@ -54,6 +54,11 @@ local function parse_alignment(q, word, from, to)
 end
 
 local function parse_aggregators(q, names, duration)
+  if names ~= '' and not names:find(',', 1, true) then
+    q.kind, q.duration = parse_aggregation(names, duration)
+    q.kinds = {q.kind}
+    return
+  end
   q.kinds = {}
   for name in (names .. ','):gmatch('([^,]*),') do
     check(name ~= '' or names == '', 'ERR TSDB: Empty aggregation type in list')
@@ -83,7 +88,7 @@ local function parse_query(reverse, from, to, latest, only, min, max, count, ali
   if aggregator then parse_aggregators(q, aggregator, duration) end
   check(q.kind or not (stamp or empty), 'ERR TSDB: BUCKETTIMESTAMP and EMPTY can only be used with AGGREGATION')
   if stamp then
-    local place = check(place_of(stamp, '- ~ + start mid end'), 'ERR TSDB: unknown BUCKETTIMESTAMP parameter') % 3
+    local place = check(place_of(stamp, {'-', '~', '+', 'start', 'mid', 'end'}), 'ERR TSDB: unknown BUCKETTIMESTAMP parameter') % 3
     q.shift = place == 1 and 0 or place == 2 and q.duration / 2 or q.duration
   end
   if align then parse_alignment(q, align, from, to) end
@@ -98,13 +103,16 @@ local function parse_query(reverse, from, to, latest, only, min, max, count, ali
 end
 
 local function range(key, s, q)
-  local extra, last = q.latest and open_sample(key, s), newest(s)
+  local extra = q.latest and open_sample(key, s)
+  local last = extra and newest(s)
   return run_query(s, q, extra and (not last or extra[1] > last) and extra)
 end
 
-local function latest_sample(key, s, q)
-  local sample = q.latest and open_sample(key, s) or {newest(s)}
-  return {sample[1], sample[1] and value_reply(sample[2])}
+local function latest_sample(key, s, latest)
+  local sample = latest and open_sample(key, s)
+  if sample then return {sample[1], value_reply(sample[2])} end
+  local time, value = newest(s)
+  return {time, time and value_reply(value)}
 end
 
 -- Names and values are a map in RESP3, and pairs in RESP2.
@@ -123,13 +131,14 @@ end
 
 local function labels_reply(q, labels)
   local shown, size = q.all_labels and labels or {}, 0
-  for _, name in ipairs(q.selected or {}) do
+  if not q.selected then return pairs_reply(shown) end
+  for _, name in ipairs(q.selected) do
     local i = 1
     while labels[i] and labels[i]:lower() ~= name:lower() do i = i + 2 end
     shown[#shown + 1], shown[#shown + 2] = labels[i] or name, labels[i + 1] or module.null
     size = size + PAIR_BYTES + #name + #(labels[i + 1] or '')
   end
-  if q.selected then module.charge(size, (2 + #labels / 2) * PAIR_BYTES + #table.concat(labels)) end
+  module.charge(size, (2 + #labels / 2) * PAIR_BYTES + #table.concat(labels))
   return pairs_reply(shown)
 end
 
@@ -157,7 +166,7 @@ local function group(q, found)
   for i, value in ipairs(names) do
     local labels, keys = {q.group, value}, groups[value].keys
     if module.protocol() == 2 or q.selected then
-      labels = {q.group, value, '__reducer__', word_at(q.reducer, AGGREGATORS), '__source__', table.concat(keys, ',')}
+      labels = {q.group, value, '__reducer__', AGGREGATORS[q.reducer], '__source__', table.concat(keys, ',')}
     end
     result[i] = {q.group .. '=' .. value, labels, reduce(q, groups[value].lists), keys}
   end
@@ -178,14 +187,14 @@ end
 local function many_reply(q, parts)
   local found, reply, resp3 = join(parts, function(a, b) return a[1] < b[1] end), {}, module.protocol() == 3
   local aggregators = {}
-  for i, kind in ipairs(q.kinds or {}) do aggregators[i] = word_at(kind, AGGREGATORS) end
+  for i, kind in ipairs(q.kinds or {}) do aggregators[i] = AGGREGATORS[kind] end
   for i, series in ipairs(q.group and group(q, found) or found) do
     local key, labels, samples = series[1], labels_reply(q, series[2]), series[3]
     if not resp3 then
       reply[i] = {key, labels, samples}
     elseif q.group then
       reply[2 * i - 1], reply[2 * i] = key,
-        {labels, {ordered = {'reducers', {word_at(q.reducer, AGGREGATORS)}}}, {ordered = {'sources', series[4]}}, samples}
+        {labels, {ordered = {'reducers', {AGGREGATORS[q.reducer]}}}, {ordered = {'sources', series[4]}}, samples}
     elseif q.from then
       reply[2 * i - 1], reply[2 * i] = key, {labels, {ordered = {'aggregators', aggregators}}, samples}
     else
@@ -200,7 +209,7 @@ module.command{
   summary = 'Returns the latest sample of a time series.',
   flags = {'no-writes'},
   errors = {syntax = 'ERR TSDB: wrong 3rd argument'},
-  callback = function(key, open_bucket) return latest_sample(key, open(key), {latest = open_bucket}) end,
+  callback = function(key, open_bucket) return latest_sample(key, open(key), open_bucket) end,
 }
 
 local RANGE_ERRORS = {time = 'ERR TSDB: FILTER_BY_TS one or more arguments are missing', count = "ERR TSDB: Couldn't parse COUNT",
@@ -250,7 +259,9 @@ module.command{
   syntax = 'TS.MGET [LATEST] [WITHLABELS | SELECTED_LABELS label...] FILTER filter...',
   summary = 'Returns the latest sample of each time series whose labels match.',
   flags = {'no-writes', 'allow-cross-slot-keys'},
-  callback = function(open_bucket, ...) return gather(select_series({latest = open_bucket}, ...), latest_sample) end,
+  callback = function(open_bucket, ...)
+    return gather(select_series({}, ...), function(key, s) return latest_sample(key, s, open_bucket) end)
+  end,
   merge = function(parts, _, ...) return many_reply(select_series({}, ...), parts) end,
 }
 
@@ -273,7 +284,7 @@ local function rules_reply(key, s)
   local reply, resp3 = {}, module.protocol() == 3
   for i, link in ipairs(unpack_list(s.links)) do
     local name, rule = partner_name(key, SOURCE, link), get_rule(s, i)
-    local details = {rule.duration, {ok = word_at(rule.kind, AGGREGATORS):upper()}, rule.align}
+    local details = {rule.duration, {ok = AGGREGATORS[rule.kind]:upper()}, rule.align}
     if name then table.insert(resp3 and reply or details, resp3 and #reply + 1 or 1, name) end
     if name then reply[#reply + 1] = details end
   end
@@ -302,7 +313,7 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, debug)
     local s = open(key)
-    local policy = s.policy > 0 and word_at(s.policy, POLICIES) or redis.REDIS_VERSION_NUM >= 0x080000 and compaction.default_policy()
+    local policy = s.policy > 0 and POLICIES[s.policy] or redis.REDIS_VERSION_NUM >= 0x080000 and compaction.default_policy()
     local info = {'totalSamples', count_unexpired(s),
       'memoryUsage', 256 + s.bytes + s:buffer(1):size() + s:buffer(2):size() + #s.labels + #s.links,
       'firstTimestamp', neighbor(s, {}, nil, -1, true) or 0, 'lastTimestamp', newest(s) or 0, 'retentionTime', s.retention,

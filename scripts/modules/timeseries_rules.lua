@@ -15,11 +15,11 @@ local linking = redis.require('timeseries_links')
 local SOURCE, DESTINATION, ID, RESTORED = linking.SOURCE, linking.DESTINATION, linking.ID, linking.RESTORED
 local unpack_list, pack_list, links_of, link_term = linking.unpack_list, linking.pack_list, linking.links_of, linking.link_term
 local restored_term, index, get_rule, set_open_bucket = linking.restored_term, linking.index, linking.get_rule, linking.set_open_bucket
-local add_rule, drop_rule = linking.add_rule, linking.drop_rule
+local add_rule, drop_rule, extend_open_bucket = linking.add_rule, linking.drop_rule, linking.extend_open_bucket
 local Series = redis.require('timeseries_rdb').Series
 
 local BLOCK, KEEP_LAST, KEEP_FIRST, KEEP_MIN, KEEP_MAX = 1, 2, 3, 4, 5
-local POLICIES = 'block last first min max sum'
+local POLICIES = {'block', 'last', 'first', 'min', 'max', 'sum'}
 
 local default_policy = module.parameter{name = 'duplicate-policy', type = 'string', default = 'block'}
 
@@ -58,7 +58,7 @@ local function each_holder(side, link, preferred, visit)
   end
 end
 
-local function hash_tag(key) return key:match('^[^{]*{([^}]+)}') or key end
+local function hash_tag(key) return key:find('{', 1, true) and key:match('^[^{]*{([^}]+)}') or key end
 
 -- Returns whether the slot of a name keeps a command on `key` from opening it. Before a first rebalance, the server counts the attempt.
 local function out_of_reach(key, name)
@@ -191,6 +191,7 @@ end
 
 -- Gives rule i a sample that is newer than all others.
 local function advance_rule(key, s, i, time, value)
+  if extend_open_bucket(s, i, time, value) then return end
   local rule, b = get_rule(s, i)
   local closed = time > b.last and b
   if closed and b.n > 0 then
@@ -298,7 +299,8 @@ local function add_sample(key, s, time, value, policy)
     return store_sample(key, s, time, value, policy)
   end
   local links = s.links
-  for _, link in ipairs(unpack_list(links)) do crosses_slots(key, link) end -- a rebalance must not wait for a bucket to close
+  local list = unpack_list(links)
+  for i = 1, #list do crosses_slots(key, list[i]) end -- a rebalance must not wait for a bucket to close
   local reply, refusal = store_sample(key, s, time, value, policy)
   return reply, refusal, relinked_since(s, links)
 end

@@ -37,10 +37,10 @@ local default_rules = module.parameter{name = 'compaction-policy', type = 'strin
 local NOT_A_SERIES = 'ERR TSDB: the key is not a TSDB key'
 local BAD_VALUE, BAD_TIME = 'ERR TSDB: invalid value', 'ERR TSDB: invalid timestamp'
 local NEGATIVE_TIME = 'ERR TSDB: invalid timestamp, must be a nonnegative integer'
-local parse_sample_time, notify, replicate = int64.parse, module.notify, module.replicate
+local parse_sample_time, notify, replicate, find = int64.parse, module.notify, module.replicate, redis.lua.string.find
 
 local function parse_number(text)
-  local x = text and not text:find('[%sxX]') and tonumber(text)
+  local x = text and not find(text, '[%sxX]') and tonumber(text)
   return x == x and x or nil
 end
 
@@ -103,7 +103,7 @@ local function configure(s, at, new)
   end
   local encoding = at.ENCODING and (words[at.ENCODING + 1] or '') or at.COMPRESSED and 'compressed' or at.UNCOMPRESSED and 'uncompressed'
   if encoding then
-    local compressed = check(place_of(encoding, 'uncompressed compressed'), 'ERR TSDB: unknown ENCODING parameter') - 1
+    local compressed = check(place_of(encoding, {'uncompressed', 'compressed'}), 'ERR TSDB: unknown ENCODING parameter') - 1
     if new then s.compressed = compressed end
     if at.ENCODING and compressed ~= s.compressed then refuse('the ENCODING of a series cannot change') end
   end
@@ -208,12 +208,13 @@ module.command{
   summary = 'Adds samples to existing time series, and replies with a timestamp or an error for each.',
   callback = function(keys, texts, values)
     local replies, clock, whole = {}, nil, false
-    for i, key in ipairs(keys) do
-      if texts[i] == '*' then clock = clock or now() end
-      local s, time, value = Series.find(key), texts[i] == '*' and clock or parse(texts[i]), parse_number(values[i])
+    for i = 1, #keys do
+      local key, text = keys[i], texts[i]
+      if text == '*' then clock = clock or now() end
+      local s, time, value = Series.find(key), text == '*' and clock or parse(text), parse_number(values[i])
       if not value and values[i]:lower():find('^[+-]?nan$') then value = store.NAN end
-      local refusal = (not value or math.abs(value) == math.huge) and BAD_VALUE or not time and BAD_TIME or time < 0 and NEGATIVE_TIME
-        or not s and NOT_A_SERIES
+      local refusal = (not value or value - value ~= 0 and value == value) and BAD_VALUE or not time and BAD_TIME
+        or time < 0 and NEGATIVE_TIME or not s and NOT_A_SERIES
       local relinked
       if not refusal then replies[i], refusal, relinked = add_sample(key, s, time, value) end
       if refusal then
