@@ -174,17 +174,24 @@ func (x ModuleMap) Walk(rank int, down bool, f func(key, value []byte) bool) {
 		x.tree().Walk(rank, down, f)
 		return
 	}
+	if !down {
+		for key, value, rest, ok := x.packed().next(); ok && rank >= 0; key, value, rest, ok = rest.next() {
+			if rank > 0 {
+				rank--
+			} else if !f(key, value) {
+				return
+			}
+		}
+		return
+	}
 	var room [64]uint16
 	p, starts := x.packed(), room[:0]
 	for rest := p; len(rest) > 0; _, _, rest, _ = rest.next() {
 		starts = append(starts, uint16(len(p)-len(rest)))
 	}
-	for rank >= 0 && rank < len(starts) {
+	for ; rank >= 0 && rank < len(starts); rank-- {
 		if key, value, _, _ := p[starts[rank]:].next(); !f(key, value) {
 			return
-		}
-		if rank++; down {
-			rank -= 2
 		}
 	}
 }
