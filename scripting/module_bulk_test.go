@@ -70,10 +70,10 @@ func TestMergeOfStringsIsThatOfArrays(t *testing.T) {
 			for x = 0, size do list[#list + 1] = math.random(3) == 1 and x or nil end
 			return module.array(kind, list)
 		end
-		for kind, most in pairs{u8 = 255, u16 = 9000, i64 = 3000} do
+		for kind, most in pairs{u8 = 255, u16 = 65535, i64 = 3000} do
 			for _, operation in ipairs{'band', 'bor', 'bxor', 'bandnot'} do
-				for _, size in ipairs{-1, 9, most} do
-					local x, y = set(kind, size), set(kind, most)
+				for _, size in ipairs{-1, 9, 200, most} do
+					local x, y = set(kind, size), set(kind, size == 200 and math.min(most, 5000) or most)
 					assert(module.merge(kind, x:bytes(), y:bytes(), operation) == x:merge(y, operation):bytes(), kind .. operation .. size)
 					assert(module.merge(kind, y:bytes(), x:bytes(), operation) == y:merge(x, operation):bytes(), kind .. operation .. size)
 				end

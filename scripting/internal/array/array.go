@@ -188,6 +188,20 @@ func (v *View) Store(w []Word) {
 	}
 }
 
+// Fill sets all elements to w. There must be at least one.
+func (v *View) Fill(w Word) {
+	if !v.Dense() {
+		for i := range v.Len {
+			v.Type.Put(v.Bytes[i*v.Stride:], w)
+		}
+		return
+	}
+	v.Type.Put(v.Bytes, w)
+	for n := v.Stride; n < len(v.Bytes); n *= 2 {
+		copy(v.Bytes[n:], v.Bytes[:n])
+	}
+}
+
 // Convert turns words of one type into words of another. It returns the index of the first that does not fit, or -1. An integer
 // does not fit a float if it is beyond 2^53.
 func Convert(w []Word, from, to Type) int {

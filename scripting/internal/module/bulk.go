@@ -81,7 +81,7 @@ func repeated(work []array.Word, w array.Word) []array.Word {
 func (hs *API) arrayFill(c *lua.Call) int {
 	a := hs.checkTarget(c, 1)
 	w := checkWord(c, 2, a.Type)
-	hs.assign(c, a, a.chunk(), false, func(_, n int) []array.Word { return repeated(hs.work.words[:n], w) })
+	chunks(c, a.Len, a.chunk(), func(from, n int) { hs.rewrite(c, a.part(from, n), func(v array.View) { v.Fill(w) }) })
 	return c.Return1(c.Arg(1))
 }
 

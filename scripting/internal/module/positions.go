@@ -76,6 +76,11 @@ func (hs *API) bufferBitPositions(c *lua.Call) int {
 
 // putPositions writes first plus the position of each set bit of b to out, and returns the rest of out.
 func putPositions(out []byte, t array.Type, b []byte, first int) []byte {
+	if t == array.U16 && len(out) > len(b)/8 { // else most words are zero, which the CPU predicts
+		n := len(b)
+		out, b = putShortPositions(out, b, first)
+		first += 8 * (n - len(b))
+	}
 	for size := t.Size(); len(b) > 0; first += 64 {
 		var word uint64
 		if len(b) >= 8 {
@@ -85,20 +90,31 @@ func putPositions(out []byte, t array.Type, b []byte, first int) []byte {
 			b = b[copy(tail[:], b):]
 			word = binary.LittleEndian.Uint64(tail[:])
 		}
-		// Four at a time, because the CPU cannot predict how many a word has. The next ones overwrite those that are too many.
-		for t == array.U16 && len(out) >= 8 {
-			second := word & (word - 1)
-			third := second & (second - 1)
-			fourth := third & (third - 1)
-			binary.LittleEndian.PutUint64(out, uint64(first)*0x0001_0001_0001_0001+uint64(bits.TrailingZeros64(word))+
-				uint64(bits.TrailingZeros64(second))<<16+uint64(bits.TrailingZeros64(third))<<32+uint64(bits.TrailingZeros64(fourth))<<48)
-			if out, word = out[2*min(bits.OnesCount64(word), 4):], fourth&(fourth-1); word == 0 {
-				break
-			}
-		}
 		for ; word != 0; word, out = word&(word-1), out[size:] {
 			t.Put(out, array.Word(first+bits.TrailingZeros64(word)))
 		}
 	}
 	return out
+}
+
+// putShortPositions is putPositions for U16 until out or b is nearly used up. It returns the rest of both.
+//
+// It writes four positions at a time, because the CPU cannot predict how many a word has. The next word overwrites the excess.
+func putShortPositions(out, b []byte, first int) (restOut, rest []byte) {
+	const lanes = 0x0001_0001_0001_0001
+	lowest := func(x uint64) uint64 { return uint64(bits.OnesCount64((x - 1) &^ x)) } // TrailingZeros64 is slow on AMD's CPUs
+	for base := uint64(first) * lanes; len(b) >= 8 && len(out) >= 2*64; b, base = b[8:], base+64*lanes {
+		word := binary.LittleEndian.Uint64(b)
+		for at, end := 0, 2*bits.OnesCount64(word); ; {
+			second := word & (word - 1)
+			third := second & (second - 1)
+			fourth := third & (third - 1)
+			binary.LittleEndian.PutUint64(out[at:], base+lowest(word)+lowest(second)<<16+lowest(third)<<32+lowest(fourth)<<48)
+			if word, at = fourth&(fourth-1), at+8; word == 0 {
+				out = out[end:]
+				break
+			}
+		}
+	}
+	return out, b
 }
