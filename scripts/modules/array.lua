@@ -107,7 +107,7 @@ local function highest(elements) return index_of((elements:at(-1))) end
 -- Calls visit(values, rank of the first) for the elements of a range, a batch at a time, until it returns true. With `numbers`, a batch
 -- comes from map:numbers.
 local function each_list(elements, low, high, reverse, numbers, visit)
-  local from, to, size = slot(low), slot(high), numbers and NUMBERS or 16
+  local from, to, size = slot(low), slot(high), numbers and NUMBERS or 8
   local rank, found = elements:rank(reverse and to or from)
   if reverse and not found then rank = rank - 1 end
   while true do

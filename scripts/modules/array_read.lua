@@ -46,7 +46,7 @@ local function window(a, high, n, reverse)
   else
     slots, values = {}, {}
   end
-  if #values == n then return values end
+  if n == 0 then return values end
   module.charge((n - #values) * NULL_BYTES)
   local list = {}
   for k = 1, n do list[k] = null end
@@ -139,7 +139,12 @@ module.command{
 -- Counts the blocks of SLICE indexes that are in use. Redis stores an array that way, and its clients expect these statistics.
 local function count_slices(elements)
   local sparse, dense, rank = {slices = 0, values = 0}, {slices = 0, values = 0}, 1
-  while rank <= elements:count() do
+  local count = elements:count()
+  if highest(elements) == count - 1 then -- without gaps, all slices but the last are full
+    dense.values = count - count % SLICE
+    dense.slices, rank = dense.values / SLICE, dense.values + 1
+  end
+  while rank <= count do
     local i = index_of((elements:at(rank)))
     local n = elements:count(nil, slot(plus(i, SLICE - 1 - array.modulo(i, SLICE)))) - rank + 1
     local kind = n > MAX_SPARSE and dense or sparse
@@ -160,9 +165,10 @@ module.command{
     local slices = sparse.slices + dense.slices
     local info = {'count', a:map(1):count(), 'len', length_reply(a), 'next-insert-index', at == END and 0 or index_reply(at),
       'slices', slices, 'directory-size', slices, 'super-dir-entries', 0, 'slice-size', SLICE}
+    if not full then return {ordered = info} end
     local more = {'dense-slices', dense.slices, 'sparse-slices', sparse.slices, 'avg-dense-size', mean_size(dense),
       'avg-dense-fill', {double = math.min(dense.slices, 1)}, 'avg-sparse-size', mean_size(sparse)}
-    for k = 1, full and #more or 0 do info[#info + 1] = more[k] end
+    for k = 1, #more do info[#info + 1] = more[k] end
     return {ordered = info}
   end,
 }

@@ -73,6 +73,15 @@ local function integers_of(bitmap, skip, count)
   return packed and module.rows(reply) or reply
 end
 
+-- Sets a bit for each digit 1 in the chunk of a string that begins after `offset` bytes. A branch on the digit would be mispredicted.
+local function set_ones(words, digits, offset)
+  local byte, bor, bxor, lshift, rshift, one = string.byte, bit.bor, bit.bxor, bit.lshift, bit.rshift, string.byte('1')
+  for low = 0, math.min(#digits - offset, CHUNK_SIZE) - 1 do
+    local i, is_one = rshift(low, 5) + 1, rshift(bxor(byte(digits, offset + low + 1), one) - 1, 31)
+    words[i] = bor(words[i], lshift(is_one, low))
+  end
+end
+
 -- Returns an empty bitmap in place of the key's own. As with SET, its TTL is gone.
 local function replace(Type, key)
   local old = Type.open(key)
@@ -181,7 +190,7 @@ local function declare_strings(command, Type)
     local bitmap, scratch = replace(Type, key), store.new_scratch()
     for chunk = 0, math.ceil(#digits / CHUNK_SIZE) - 1 do
       store.clear(scratch)
-      for at in digits:sub(chunk * CHUNK_SIZE + 1, (chunk + 1) * CHUNK_SIZE):gmatch('()1') do scratch.bits:set_bit(at - 1, true) end
+      set_ones(scratch.words, digits, chunk * CHUNK_SIZE)
       store.compress(bitmap, chunk, scratch, false)
     end
     return module.OK

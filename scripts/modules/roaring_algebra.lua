@@ -5,8 +5,9 @@ local module = redis.register_module{name = 'REDIS-ROARING', version = 10703, ca
 local store = redis.require('roaring_store')
 local CHUNK_SIZE, LIST, RUNS, BITSET = store.CHUNK_SIZE, store.LIST, store.RUNS, store.BITSET
 local form, expand, compress, new_scratch = store.form, store.expand, store.compress, store.new_scratch
-
 local MERGE_BYTES, u16, merge, chunk_of = store.MERGE_BYTES, store.u16, module.merge, module.unkey
+
+local FEW_BYTES = 512 -- of a list whose integers are faster looked up than made a bitset
 
 -- Iterates over the encoded chunks that any of the bitmaps has. With each comes a list of their entries, in which false stands for none.
 local function aligned(bitmaps)
@@ -32,14 +33,19 @@ end
 -- The work of one operation has the list `sources`, their `entries` for the current chunk, and the scratch bitsets `result` and `spare`.
 
 local function begin_chunk(work, entries)
-  work.entries, work.result, work.spare = entries, work.result or new_scratch(), work.spare or new_scratch()
+  work.entries, work.result = entries, work.result or new_scratch()
+end
+
+local function spare_of(work)
+  work.spare = work.spare or new_scratch()
+  return work.spare
 end
 
 -- Returns the words of a source's container, which are valid until the next call.
 local function operand(work, i)
   local source, entry = work.sources[i], work.entries[i]
   if entry and form(entry) == BITSET then return store.bitset_of(source, entry):array('i32') end
-  return expand(work.spare, source, entry).words
+  return expand(spare_of(work), source, entry).words
 end
 
 -- Combines the sources from `first` on with an array's method, and returns the words of the result.
@@ -56,7 +62,7 @@ local function exactly_one(work)
   local once, seen = expand(work.result, work.sources[1], work.entries[1]).words, work.seen.words
   seen:copy(once)
   for i = 2, #work.sources do
-    local words = work.spare.words:copy(operand(work, i))
+    local words = spare_of(work).words:copy(operand(work, i))
     once:bandnot(words)
     once:bor(words:bandnot(seen))
     seen:bor(words)
@@ -84,11 +90,12 @@ end
 
 -- An operation is a fold with `method`; or the union of all sources but the first, combined with the first by `last`; or else ONE.
 -- If only one source has a chunk, `keeps_first` or `keeps_other` says whether that container is the result.
+-- With `filters`, the result is a part of the first source, so lists of any length give a list.
 local function operation(name, count)
-  if name == 'AND' then return {method = 'band'} end
+  if name == 'AND' then return {method = 'band', filters = true} end
   if name == 'OR' then return {method = 'bor', keeps_first = true, keeps_other = true} end
   if name == 'XOR' or name == 'ONE' and count == 2 then return {method = 'bxor', keeps_first = true, keeps_other = true} end
-  if name == 'DIFF' then return {method = 'bandnot', keeps_first = true} end
+  if name == 'DIFF' then return {method = 'bandnot', filters = true, keeps_first = true} end
   if name == 'DIFF1' then return {last = 'bandnot', keeps_other = true} end
   if name == 'ANDOR' then return {last = 'band'} end
   module.check(name == 'ONE', 'ERR syntax error')
@@ -108,7 +115,7 @@ local function combine_bitsets(op, work)
   words[op.last](words, operand(work, 1))
 end
 
--- Returns the index of the only entry of a list, or nil; whether any of them has runs; and whether they are short lists.
+-- Returns the index of the only entry of a list, or nil; whether any of them has runs; and their bytes if all are lists.
 local function survey(entries)
   local count, index, has_runs, bytes = 0, nil, false, 0
   for i = 1, #entries do
@@ -118,7 +125,7 @@ local function survey(entries)
       if #entry % 2 == 1 then has_runs, bytes = has_runs or form(entry) == RUNS, math.huge end
     end
   end
-  return count == 1 and index or nil, has_runs, bytes * #entries <= 2 * MERGE_BYTES
+  return count == 1 and index or nil, has_runs, bytes
 end
 
 -- Stores an operation's result in a target that is empty or one of the sources. A missing source is false.
@@ -126,11 +133,11 @@ local function combine(name, target, sources)
   local op, work, fresh, added = operation(name, #sources), {sources = sources}, target.count == 0, 0
   local map = target:map(store.CONTAINERS)
   for key, entries in aligned(sources) do
-    local only, has_runs, short = survey(entries)
+    local only, has_runs, bytes = survey(entries)
     local list
     if only and not (only == 1 and op.keeps_first or only > 1 and op.keeps_other) then
       list = ''
-    elseif short then
+    elseif bytes * #entries <= 2 * MERGE_BYTES or op.filters and bytes < math.huge then
       list = only and entries[only] or combine_lists(op, entries)
     elseif only then
       store.copy(target, chunk_of(key), sources[only], entries[only])
@@ -149,14 +156,29 @@ local function combine(name, target, sources)
   if added > 0 then target.count = target.count + added end
 end
 
+-- Returns how many low parts of a list a bitset has.
+local function count_listed(bits, list)
+  local count, band, rshift = 0, bit.band, bit.rshift
+  for at = 1, #list, 2 do
+    local low = u16(list, at)
+    count = count + band(rshift(bits:u8(rshift(low, 3)), band(low, 7)), 1)
+  end
+  return count
+end
+
 -- Returns the number of integers that two bitmaps share. It ends early with a lower number as soon as it has found one, if `goal` is
 -- 'any', or has missed one of b, if it is 'all'.
 local function common(a, b, goal)
   local count, work = 0, {sources = {a, b}}
   for _, entries in aligned(work.sources) do
     local x, y, shared = entries[1], entries[2], 0
-    if x and y and #x % 2 + #y % 2 == 0 and #x + #y <= MERGE_BYTES then
+    local x_form, y_form = x and form(x), y and form(y)
+    if x_form == LIST and y_form == LIST then
       shared = #merge('u16', x, y, 'band') / 2
+    elseif x_form == BITSET and y_form == LIST and #y <= FEW_BYTES then
+      shared = count_listed(store.bitset_of(a, x), y)
+    elseif x_form == LIST and y_form == BITSET and #x <= FEW_BYTES then
+      shared = count_listed(store.bitset_of(b, y), x)
     elseif x and y then
       begin_chunk(work, entries)
       fold(work, 'band', 1)
@@ -186,22 +208,38 @@ end
 
 -- Adds the integers from a first one up to an end, which it excludes.
 local function add_range(bitmap, first_chunk, first_low, end_chunk, end_low)
-  local scratch = new_scratch()
+  local scratch, fresh, map = nil, bitmap.count == 0, bitmap:map(store.CONTAINERS)
   for chunk = first_chunk, end_chunk do
     local from, to = chunk == first_chunk and first_low or 0, chunk == end_chunk and end_low or CHUNK_SIZE
-    if to - from == CHUNK_SIZE then
+    if to - from == CHUNK_SIZE and fresh then -- there is nothing to replace
+      map:set(module.key(chunk), store.FULL)
+      bitmap.count = bitmap.count + CHUNK_SIZE
+    elseif to - from == CHUNK_SIZE then
       store.put(bitmap, chunk, store.FULL, CHUNK_SIZE)
-    elseif to > from then
+    elseif to > from and not store.add_run(bitmap, chunk, from, to - 1) then
+      scratch = scratch or new_scratch()
       store.fill(expand(scratch, bitmap, store.get(bitmap, chunk)), from, to - 1)
       compress(bitmap, chunk, scratch, true)
     end
   end
 end
 
+-- Returns whether a list has more than two low parts for each run.
+local function has_long_runs(list)
+  local runs = 1
+  for at = 3, #list, 2 do runs = runs + math.min(u16(list, at) - u16(list, at - 2) - 1, 1) end
+  return 4 * runs < #list
+end
+
 -- Gives each container its smallest form.
 local function optimize(bitmap)
-  local scratch = new_scratch()
-  for chunk, entry in store.containers(bitmap) do compress(bitmap, chunk, expand(scratch, bitmap, entry), true) end
+  local scratch
+  for chunk, entry in store.containers(bitmap) do
+    if form(entry) ~= LIST or has_long_runs(entry) then
+      scratch = scratch or new_scratch()
+      compress(bitmap, chunk, expand(scratch, bitmap, entry), true)
+    end
+  end
 end
 
 -- Returns the smallest low part that a container lacks, or CHUNK_SIZE.

@@ -220,12 +220,10 @@ local function compress(bitmap, chunk, scratch, try_runs)
   put(bitmap, chunk, entry or scratch.bits:bit_positions('u16'):bytes(), count)
 end
 
--- Replaces a container by the entry of another bitmap, which may be nil.
+-- Replaces a container by the entry of another bitmap.
 local function copy(bitmap, chunk, source, entry)
-  if entry and form(entry) == BITSET then
-    return put_bitset(bitmap, chunk, bitset_of(source, entry):array('i32'), cardinality(source, entry))
-  end
-  put(bitmap, chunk, entry or '', cardinality(source, entry))
+  if form(entry) == BITSET then return put_bitset(bitmap, chunk, bitset_of(source, entry):array('i32'), cardinality(source, entry)) end
+  put(bitmap, chunk, entry, cardinality(source, entry))
 end
 
 local function set_in_scratch(bitmap, chunk, entry, list, on, scratch)
@@ -286,6 +284,29 @@ local function set_many(bitmap, chunk, list, on, scratch)
   return scratch
 end
 
+-- Adds the low parts from `first` to `last` if the container has runs, or is missing, and that remains its smallest form.
+-- Returns whether it has done so.
+local function add_run(bitmap, chunk, first, last)
+  local entry = get(bitmap, chunk) or RUNS_MARK
+  if form(entry) ~= RUNS then return false end
+  local count, before, after = 0, 0, #entry -- the entry keeps its bytes up to `before`, and from `after` on
+  for at = 1, #entry - 4, 4 do
+    local from = u16(entry, at)
+    local to = from + u16(entry, at + 2)
+    if to < first - 1 then
+      count, before = count + to - from + 1, at + 3
+    elseif from > last + 1 then
+      count, after = count + to - from + 1, math.min(after, at)
+    else
+      first, last = math.min(first, from), math.max(last, to)
+    end
+  end
+  entry, count = entry:sub(1, before) .. struct.pack('<I2I2', first, last - first) .. entry:sub(after), count + last - first + 1
+  if (#entry - #RUNS_MARK) / 2 > math.min(count, MAX_LIST) - 2 then return false end
+  put(bitmap, chunk, entry, count)
+  return true
+end
+
 local function last_bit(bits)
   local at = BITSET_BYTES - 4
   while bits:u32(at) == 0 do at = at - 4 end
@@ -308,5 +329,5 @@ redis.export{
   RUNS_MARK = RUNS_MARK, FULL = FULL, CONTAINERS = CONTAINERS, MERGE_BYTES = MERGE_BYTES, u16 = u16, keyed = keyed,
   form = form, bitset_of = bitset_of, cardinality = cardinality, get = get, contains = contains, containers = containers, lows = lows,
   extreme = extreme, new_scratch = new_scratch, clear = clear, fill = fill, expand = expand,
-  put = put, compress = compress, copy = copy, set = set, set_many = set_many,
+  put = put, compress = compress, copy = copy, set = set, set_many = set_many, add_run = add_run,
 }
