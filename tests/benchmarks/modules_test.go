@@ -195,7 +195,7 @@ func minuteLoads(t *testing.T, all []*bundledModule) {
 	}
 	rate := measure.Rate(50_000)
 	total := measure.Scaled(60*rate/batchCalls) * batchCalls
-	tick := time.NewTicker(testwait.Workload(batchCalls*time.Second/time.Duration(rate)))
+	tick := time.NewTicker(testwait.Workload(batchCalls * time.Second / time.Duration(rate)))
 	defer tick.Stop()
 	for first := 0; first < total; first += batchCalls {
 		<-tick.C
