@@ -324,6 +324,7 @@ func TestRoaringReachesAReplica(t *testing.T) {
 
 func TestRoaringMigration(t *testing.T) {
 	theirs, ours, bin := redisRoaring(t), serve(t), proctest.Build(t)
+	ours.Want("OK", "CONFIG SET repl-protect-replicas no") // the second round overwrites a replica that has been a primary
 	replicateBitmaps(t, ours, theirs)
 	replicateBitmaps(t, theirs, ours)
 	theirs.play("R.SETFULL full => OK\nR.SETINTARRAY few 1 70000 => OK\nR.SETBIT empty 1 1 => 0\nR.CLEAR empty => 1")
