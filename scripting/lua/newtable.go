@@ -111,7 +111,8 @@ func (t *Table) appendSmall(s *State, key Value) *Value {
 	if n > 4 {
 		copy(grown, old)
 	} else {
-		for i := range old { // copy costs more for a few values with pointers
+		//lint:ignore S1001 copy costs more for a few values with pointers
+		for i := range old {
 			grown[i] = old[i]
 		}
 	}
