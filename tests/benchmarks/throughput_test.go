@@ -195,7 +195,8 @@ func profile(t *testing.T) {
 	record(measure.Config{}, 20_000, "--pattern", "all", "--keyspace", measure.Scaled(100_000))
 	record(measure.Config{}, 300_000, "--pipeline", 16)
 	record(measure.Config{}, 100_000, "--pipeline", 16, "--script", typeWorkloads)
-	record(measure.Config{Evald: []string{"--set", "bf-initial-size=1000000"}}, 300_000, "--pipeline", 16, "--keyspace", 1_000_000,
+	modules := measure.Config{Fsync: "everysec", Evald: []string{"--set", "bf-initial-size=1000000"}}
+	record(modules, 400_000, "--pipeline", 32, "--keyspace", 1_000_000, "--command=R.SETBIT bitmap %{uniform} 1",
 		"--command=BF.ADD filter %{uniform}", "--command=BF.EXISTS filter %{uniform}", "--command=TS.ADD series * 1 ON_DUPLICATE LAST",
 		"--command=ARSET array %{uniform} value", "--command=ARGET array %{uniform}")
 	record(measure.Config{}, 100_000, "--pipeline", 1)
