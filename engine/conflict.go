@@ -333,13 +333,13 @@ func (ks *Keyspace) reattach(u *unit) {
 	if a == nil || !a.detached {
 		return
 	}
-	// The larger list stays where it is. Rows hold the present values, so the order only matters for the bases of entries.
-	ks.turn.reordered = true
+	// The larger list stays where it is. Rows hold the present values, so the order matters only to the bases of modules' entries.
+	ks.patches.entries = ks.patches.wanted
 	own, turn := changes{ks.turn.touches, ks.turn.arena}, a.changes
 	for i := range u.first {
 		*own.touches.At(i) = touch{kind: touchShape} // the turn has these itself
 	}
-	if own.touches.Len() < turn.touches.Len() {
+	if own.touches.Len() < turn.touches.Len() || ks.touchesEntries(&turn.touches) {
 		own, turn = turn, own
 	}
 	own.join(&turn)

@@ -14,6 +14,7 @@ import (
 	"hash/crc32"
 	"math"
 
+	"github.com/evald/evald/engine/chunked"
 	"github.com/evald/evald/engine/rowpatch"
 	"github.com/evald/evald/engine/storeformat"
 )
@@ -39,7 +40,7 @@ const (
 // patches is the state that outlasts the encoding of a turn.
 type patches struct {
 	wanted      bool      // the previous turn could have patches, so touches prepare for them
-	entries     bool      // an entry of a map has a base
+	entries     bool      // an entry of a map may have a base
 	lastEntry   objectRow // the newest of those
 	spent, next float64   // see due
 }
@@ -131,7 +132,7 @@ func (x ModuleMap) keepEntryBase(key []byte, size int) {
 	}
 	t := ks.turn.touches.At(ks.turn.touches.Len() - 1)
 	name := entryName(t.obj, ks.span(t.name))
-	if ks.patches.entries && name == ks.patches.lastEntry { // only the first base is used
+	if name == ks.patches.lastEntry { // only the first base is used
 		return
 	}
 	if old, _ := x.Get(key); ks.wantsBase(len(old)) {
@@ -175,6 +176,36 @@ func (ks *Keyspace) firstEntryTouch(t *touch) (needed, based bool) {
 	}
 	p.first[name] = t
 	return true, p.first[made] == nil
+}
+
+// touchesEntries reports whether a list has a touch that firstEntryTouch notes.
+func (ks *Keyspace) touchesEntries(ts *chunked.List[touch]) bool {
+	for i := range ts.Len() {
+		if t := ts.At(i); (t.kind == touchElement || t.kind == touchObject) && isModule(ks.objects.at(t.obj).v) {
+			return true
+		}
+	}
+	return false
+}
+
+// maxLeftBases is the size of the bases up to which Prepare leaves further entries to EncodeTurn, which blocks every client.
+const maxLeftBases = 4 << 20
+
+// leavesEntry reports whether Prepare, which writes rows whole, leaves the touch of an element to EncodeTurn. It decides once for each
+// entry, so that EncodeTurn sees the entry's first touch if it sees any.
+func (ks *Keyspace) leavesEntry(p *prepared, t *touch) bool {
+	if !ks.patches.entries && !ks.UnitWasSuspended() || !isModule(ks.objects.at(t.obj).v) {
+		return false
+	}
+	name := entryName(t.obj, ks.span(t.name))
+	left, decided := p.left[name]
+	if !decided {
+		if left = t.based && p.leftBytes < maxLeftBases; left {
+			p.leftBytes += len(ks.base(t))
+		}
+		p.left[name] = left
+	}
+	return left
 }
 
 // Patch implements PatchWriter.

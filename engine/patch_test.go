@@ -131,24 +131,62 @@ func TestChangeAndFlushInOneTurn(t *testing.T) {
 
 // A unit that was suspended may put its touches before earlier ones.
 func TestRowsChangedBesideASuspendedUnit(t *testing.T) {
-	r := newReplicated(t)
-	change := func(key string, n int) {
-		openModule(r.leader.DB(0), 8).Map(1).Set([]byte(key), longValue[n:2000])
-		r.leader.DB(0).GrowString([]byte(key), 1000, n, n+1)[n]++
+	for _, change := range []func(db *engine.DB, key []byte, n int){
+		func(db *engine.DB, key []byte, n int) { openModule(db, 8).Map(1).Set(key, longValue[n:2000]) },
+		func(db *engine.DB, key []byte, n int) { db.GrowString(key, 1000, n, n+1)[n]++ },
+	} {
+		r, a, b := newReplicated(t), []byte("a"), []byte("b")
+		r.turn(func(db *engine.DB) { change(db, a, 0); change(db, b, 0) })
+		r.turn(func(db *engine.DB) {
+			r.leader.TrackReads()
+			for i := range 20 {
+				db.SetInt([]byte{byte(i)}, 1, engine.NoTTL)
+			}
+			suspended, _ := r.leader.Suspend(false)
+			r.leader.Begin(true)
+			change(db, a, 3)
+			change(db, b, 3)
+			r.leader.End()
+			r.leader.Resume(suspended)
+			change(db, a, 7)
+		})
 	}
-	r.turn(func(*engine.DB) { change("a", 0); change("b", 0) })
-	r.turn(func(db *engine.DB) {
-		r.leader.TrackReads()
-		for i := range 20 {
-			db.SetInt([]byte{byte(i)}, 1, engine.NoTTL)
+}
+
+func TestSlowOrLargeUnitsPatchEntries(t *testing.T) {
+	for name, end := range map[string]func(ks *engine.Keyspace){
+		"prepared": func(ks *engine.Keyspace) { ks.Prepare(1 << 30) },
+		"suspended": func(ks *engine.Keyspace) {
+			ks.TrackReads()
+			suspended, _ := ks.Suspend(false)
+			ks.EncodeTurn(nil)
+			ks.Resume(suspended)
+			ks.Prepare(1 << 30)
+		},
+	} {
+		r := newReplicated(t)
+		for n := range 3 {
+			size := r.turn(func(db *engine.DB) {
+				openModule(db, 8).Map(1).Set([]byte("text"), longValue[:5000+2*n])
+				openModule(db, 8).Map(1).Set([]byte("text"), longValue[:5001+2*n])
+				end(r.leader)
+			})
+			if n > 0 && size > 100 {
+				t.Errorf("%s: appending 2 bytes wrote %d", name, size)
+			}
 		}
-		suspended, _ := r.leader.Suspend(false)
-		r.leader.Begin(true)
-		change("a", 3)
-		change("b", 3)
-		r.leader.End()
-		r.leader.Resume(suspended)
-		change("a", 7)
+	}
+}
+
+// The base of the second touch is not what the store has.
+func TestPreparedEntryThatGrowsInTwoSteps(t *testing.T) {
+	r := newReplicated(t)
+	set := func(db *engine.DB, key string, n int) { openModule(db, 5000).Map(1).Set([]byte(key), longValue[:n]) }
+	r.turn(func(db *engine.DB) { set(db, "text", 10) })
+	r.turn(func(db *engine.DB) {
+		set(db, "text", 2000)
+		set(db, "text", 2001)
+		r.leader.Prepare(1 << 30)
 	})
 }
 

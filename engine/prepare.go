@@ -30,7 +30,9 @@ type prepared struct {
 	block             rowblock.Block      // both, in that order
 	kept              chunked.List[touch] // the turn's touches that End keeps
 	objects           []*preparedObject   // in the order of their first touch
-	end               int                 // number of the turn's touches when it was complete; 0 until then
+	left              map[objectRow]bool  // see leavesEntry
+	leftBytes         int
+	end               int // number of the turn's touches when it was complete; 0 until then
 }
 
 // preparedObject says how the rows of one object are prepared.
@@ -53,7 +55,7 @@ func (ks *Keyspace) Prepare(room int64) {
 	if !ks.UnitIsBulk() {
 		return
 	}
-	p := &prepared{headers: rowLog{ks: ks}, elements: rowLog{ks: ks}}
+	p := &prepared{headers: rowLog{ks: ks}, elements: rowLog{ks: ks}, left: map[objectRow]bool{}}
 	ks.unit.opened = false // its triggers have ended
 	byIndex := ks.surveyObjects(p)
 	if len(p.objects) == 0 && ks.UnitTouches() < ks.MinBulk { // a few long strings, which would only be copied once more
@@ -148,6 +150,9 @@ func (ks *Keyspace) prepareTouch(p *prepared, objects map[uint32]*preparedObject
 	case touchElement:
 		o := objects[t.obj]
 		if o != nil && !o.whole {
+			if ks.leavesEntry(p, t) {
+				return false
+			}
 			ks.rowBuf.tombstones = ks.rowBuf.tombstones[:0]
 			ks.encodeTouch(&p.elements, t)
 			o.slot.tombstones += len(ks.rowBuf.tombstones) // no copies now: these count toward a later rewrite

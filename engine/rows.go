@@ -157,7 +157,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		b := &ks.rowBuf
 		ks.beginPass(w, true)
 		ks.patches.wanted = b.writer != nil
-		b.headers, b.entries = b.writer != nil, b.writer != nil && ks.patches.entries && !ks.turn.reordered
+		b.headers, b.entries = b.writer != nil, b.writer != nil && ks.patches.entries
 		b.tombstones = b.tombstones[:0]
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
@@ -170,7 +170,8 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		w.Set(stateRow, ks.stateValue())
 		ks.stamps.add(ks.nowUs, seq)
 	}
-	ks.turn.timed, ks.turn.reordered, ks.turn.prepared, ks.patches.entries = false, false, nil, false
+	ks.turn.timed, ks.turn.prepared = false, nil
+	ks.patches.entries, ks.patches.lastEntry = false, objectRow{}
 	ks.turn.touches.Truncate(0)
 	if ks.turn.arena = ks.turn.arena[:0]; cap(ks.turn.arena) > maxKeptArena {
 		ks.turn.arena = nil

@@ -58,13 +58,12 @@ type span struct{ from, to uint32 }
 
 // turn holds the changes since the last EncodeTurn.
 type turn struct {
-	seq       uint64 // number of the turn, by which the committer acknowledges it
-	touches   chunked.List[touch]
-	arena     []byte
-	bytes     int       // estimated size of its units' rows
-	prepared  *prepared // rows of its last unit
-	reordered bool      // its touches are not in the order of their changes
-	timed     bool      // it must store its timestamp: see ShowTime
+	seq      uint64 // number of the turn, by which the committer acknowledges it
+	touches  chunked.List[touch]
+	arena    []byte
+	bytes    int       // estimated size of its units' rows
+	prepared *prepared // rows of its last unit
+	timed    bool      // it must store its timestamp: see ShowTime
 }
 
 // unit is the running unit: one command, one MULTI or one script.

@@ -23,8 +23,11 @@ type Rows struct {
 func (hs *API) newRows(c *lua.Call) int {
 	r := &Rows{len: hs.checkArray(c, 1).Len, columns: c.N()}
 	for i := 2; i <= r.columns; i++ {
-		if hs.checkArray(c, i).Len != r.len || i > maxColumns {
-			c.ArgError(i, "there may be up to 64 arrays, which must have the same length")
+		if i > maxColumns {
+			c.ArgError(i, "there may be up to 64 arrays")
+		}
+		if hs.checkArray(c, i).Len != r.len {
+			c.ArgError(i, "the arrays must have the same length")
 		}
 	}
 	text, words := c.AllocString(8 * r.len * r.columns)
