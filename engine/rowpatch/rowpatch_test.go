@@ -2,6 +2,7 @@ package rowpatch
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -39,6 +40,25 @@ func TestEditsAreShort(t *testing.T) {
 		edit, _, ok := Diff(nil, base, value)
 		if got, err := Apply(base, edit); !ok || err != nil || !bytes.Equal(got, value) || len(edit) > limit {
 			t.Fatalf("seed %d: an edit of %d bytes, want up to %d; worthwhile: %v, error: %v", seed, len(edit), limit, ok, err)
+		}
+	}
+}
+
+func TestCappedListOfSimilarElements(t *testing.T) {
+	for _, format := range []string{"v%012d%012[1]d", `{"level":"info","message":"a user has logged in","user":%d}`} {
+		rng, list := rand.New(rand.NewPCG(1, 2)), [][]byte{}
+		size := 0
+		for i := range 250 {
+			base := bytes.Join(list, nil)
+			list = slices.Insert(list, 0, fmt.Appendf(nil, format, rng.IntN(2000)))[:min(i+1, 50)]
+			if edit, _, ok := Diff(nil, base, bytes.Join(list, nil)); i >= 50 && ok {
+				size += len(edit)
+			} else if i >= 50 {
+				size += len(base)
+			}
+		}
+		if size/200 > len(list[0])+40 {
+			t.Errorf("pushing %s takes %d bytes on average", list[0], size/200)
 		}
 	}
 }
