@@ -44,12 +44,13 @@ func storeToDamage(t *testing.T) (*crashfs.FS, [][32]byte, Options) {
 		}
 	}
 	// The WAL must end with commits that no table has, wherever the workload has left it: a restart with larger files does that.
+	// They must fill most of their file, or random damage may hit only flushed records. How many of those remain depends on timing.
 	mustClose(t, s)
-	o.LogBytes = 256 << 10
+	o.LogBytes, o.MemTableSize = 1<<20, 1<<20
 	s = mustOpen(t, o)
 	for i := range 100 {
 		ks.Begin(false)
-		ks.DB(0).SetString([]byte{'w', byte(i)}, bytes.Repeat([]byte{'v'}, 300), engine.NoTTL)
+		ks.DB(0).SetString([]byte{'w', byte(i)}, bytes.Repeat([]byte{'v'}, 4000), engine.NoTTL)
 		ks.End()
 		waitDurable(s, commitTurn(s, ks))
 		states = append(states, ks.Digest())

@@ -154,6 +154,7 @@ func TestRoomIsLeftForTheManifest(t *testing.T) {
 	s := mustOpen(t, o)
 	defer mustClose(t, s)
 	defer fs.size.Store(1 << 30)
+	s.removeOlderManifests() // else the compactor frees that space at any moment of the test
 	manifest := s.manifestBytes()
 	for free, full := range map[int64]bool{manifest: true, manifest + o.MemTableSize: false} {
 		fs.size.Store(filesBytes(fs, "") + free)

@@ -228,24 +228,17 @@ func TestLogGoesRound(t *testing.T) {
 	o.LogBytes, o.MemTableSize = 8<<10, 64<<10
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 2)
-	for i := range 1500 {
+	size := int64(0)
+	for range 1500 {
 		w.Turn()
 		commitTurn(s, ks)
-		if i%20 == 0 {
-			waitDurable(s, s.last)
-			s.recycle(s.wal.Newest())
-		}
-	}
-	waitDurable(s, s.last)
-	names, _ := fs.List("d/store")
-	size := int64(0)
-	for _, name := range names {
-		if strings.HasPrefix(name, "wal.") {
-			size += int64(len(contents(t, fs, "d/store/"+name)))
-		}
+		// Without these waits the scheduler decides the size: a group commit merges turns into one record, and releases lag.
+		waitDurable(s, s.last)
+		s.recycle(s.wal.Closed())
+		size = max(size, filesBytes(fs, "wal."))
 	}
 	if written := s.Metrics().Bytes; size > 100<<10 || written < 3*size {
-		t.Errorf("%d bytes were written, and the log has %d", written, size)
+		t.Errorf("%d bytes were written, and the log had up to %d", written, size)
 	}
 	clone := fs.CrashClone(vfs.CrashCloneCfg{})
 	mustClose(t, s)
