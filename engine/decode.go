@@ -269,6 +269,8 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 func (d *Decoder) fill() {
 	if d.bulk != nil {
 		d.bulk.Index()
+	} else if o, ok := d.obj.(*moduleObject); ok {
+		o.settle(nil)
 	}
 	// putElement accepts these rows: validRow has, or the object has made them.
 	for _, row := range d.held {

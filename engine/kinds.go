@@ -23,7 +23,9 @@ func (ks *Keyspace) newBig(k Kind) object {
 	case kindLongString:
 		return &longString{pool: &ks.objects.slabs}
 	case kindModuleBig:
-		return newModuleObject(nil)
+		o := newModuleObject(nil)
+		o.hashKey = &ks.keys.tables
+		return o
 	case KindStream:
 		return &bigStream{ks, stream.New()}
 	}

@@ -80,11 +80,11 @@ func validInlineModule(b []byte) error {
 	b = b[typeHeader(b).size():]
 	for next := uint64(0); len(b) > 0; {
 		id, i := binary.Uvarint(b)
-		if i <= 0 || id < next || id == mapRecord+termsMap || id > mapRecord+math.MaxUint32 {
+		if i <= 0 || id < next || id == mapRecord+termsMap || id > mapRecord+uint64(LastTable) {
 			return errModuleRow
 		}
 		n, j := binary.Uvarint(b[i:])
-		if j <= 0 || n == 0 || n > uint64(len(b)-i-j) || id >= mapRecord && !packedMap(b[i+j:][:n]).valid() {
+		if j <= 0 || n == 0 || n > uint64(len(b)-i-j) || id >= mapRecord && !packedMap(b[i+j:][:n]).valid(MapID(id-mapRecord)) {
 			return errModuleRow
 		}
 		b, next = b[i+j+int(n):], id+1
@@ -256,7 +256,9 @@ func (m *ModuleValue) Create(t ModuleType) {
 }
 
 // SetModule stores m, which comes from NewModuleValue and must not be used again, under key, which must be absent.
+// The store must be able to have its Format.
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
+	db.ks.wantFormat = max(db.ks.wantFormat, m.Format())
 	db.ks.stats.Dirty++
 	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil && m.o.deadline == 0 {
 		b := append(db.ks.scratch[:0], m.o.header...)
@@ -425,6 +427,9 @@ func (m *ModuleValue) Clone() *ModuleValue { return &ModuleValue{o: m.clone()} }
 func (m *ModuleValue) clone() *moduleObject {
 	h := m.header()
 	o := newModuleObject(bytes.Clone(h[:h.size()]))
+	if m.v.db != nil {
+		o.hashKey = &m.v.db.ks.keys.tables
+	}
 	for id, b := range m.Buffers() {
 		o.fill(id, b)
 	}

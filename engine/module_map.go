@@ -1,44 +1,73 @@
 package engine
 
-// The ordered maps of a module value. Since store format 7. Like buffers they are numbered, and empty at first.
+// The maps of a module value, since store format 7, and its tables, since format 13. Like buffers they are numbered, and empty at first.
+// A table is a map whose values are rows of package table, and whose order is that of their first index. module_table.go has the rest.
 //
-// In an inline value, map n is the record with the id mapRecord+n. It holds the entries in order, each as its key and its
+// In an inline value, a map is the record with the id mapRecord plus its MapID. It holds the entries in order, each as its key and its
 // value after their lengths as varints. In a moduleObject, each entry is an element row with the sub-key
 //
-//	n u32, "entry", key
+//	n u32, "entry" or "table", key
 
 import (
 	"bytes"
 	"encoding/binary"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 
-	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/engine/table"
 )
 
 const (
 	// MaxMapKey is the length limit of a key in a module value's map.
-	MaxMapKey = 64 << 10
+	MaxMapKey = 512 << 20
+	// MaxShortMapKey is that limit for terms and vectors, and before store format 13.
+	MaxShortMapKey = 64 << 10
 	// MaxMapValue is the length limit of a value in it.
 	MaxMapValue = 512 << 20
 
 	mapRecord = 1 << 32
 	entryMark = "entry"
+	tableMark = "table"
 	entrySub  = lengthSub + len(entryMark) // bytes of an entry's sub-key before its key; more than a page's
 )
 
-func appendEntrySub(dst []byte, id uint32, key []byte) []byte {
-	return append(append(binary.BigEndian.AppendUint32(dst, id), entryMark...), key...)
+// A MapID is the number of a map, or FirstTable plus the number of a table.
+type MapID uint64
+
+// The range of the MapIDs of tables.
+const (
+	FirstTable MapID = 1 << 32
+	LastTable        = FirstTable + math.MaxUint32
+)
+
+// IsTable reports whether the id names a table.
+func (id MapID) IsTable() bool { return id >= FirstTable }
+
+// Accepts reports whether an entry is within the limits, and in a table whether it is a row.
+func (id MapID) Accepts(key, value []byte) bool {
+	return id <= LastTable && len(key) <= MaxMapKey && len(value) <= MaxMapValue && (!id.IsTable() || table.Valid(key, value))
+}
+
+func appendEntrySub(dst []byte, id MapID, key []byte) []byte {
+	mark := entryMark
+	if id.IsTable() {
+		mark = tableMark
+	}
+	return append(append(binary.BigEndian.AppendUint32(dst, uint32(id)), mark...), key...)
 }
 
 func isEntrySub(sub []byte) bool {
-	return len(sub) >= entrySub && len(sub)-entrySub <= MaxMapKey && string(sub[lengthSub:entrySub]) == entryMark
+	return len(sub) >= entrySub && (string(sub[lengthSub:entrySub]) == entryMark || string(sub[lengthSub:entrySub]) == tableMark)
 }
 
-func splitEntrySub(sub []byte) (id uint32, key []byte) {
-	return binary.BigEndian.Uint32(sub), sub[entrySub:]
+func splitEntrySub(sub []byte) (id MapID, key []byte) {
+	if id = MapID(binary.BigEndian.Uint32(sub)); sub[lengthSub] == tableMark[0] {
+		id += FirstTable
+	}
+	return id, sub[entrySub:]
 }
 
 // packedMap is the record of an inline map.
@@ -63,11 +92,11 @@ func (p packedMap) next() (key, value []byte, rest packedMap, ok bool) {
 	return fields[0], fields[1], p, true
 }
 
-func (p packedMap) valid() bool {
+func (p packedMap) valid(id MapID) bool {
 	var last []byte
 	for first := true; len(p) > 0; first = false {
 		key, value, rest, ok := p.next()
-		if !ok || len(key) > MaxMapKey || len(value) > MaxMapValue || !first && bytes.Compare(last, key) >= 0 {
+		if !ok || !id.Accepts(key, value) || !first && !id.IsTable() && bytes.Compare(last, key) >= 0 {
 			return false
 		}
 		last, p = key, rest
@@ -75,13 +104,13 @@ func (p packedMap) valid() bool {
 	return true
 }
 
-// seek returns the rank of key, and its entry p[from:to]. If it is absent, both are where it belongs.
-func (p packedMap) seek(key []byte) (rank, from, to int) {
+// seek returns the rank of key, and its entry p[from:to]. If a map lacks it, both are where it belongs.
+func (p packedMap) seek(id MapID, key []byte) (rank, from, to int) {
 	for rest := p; len(rest) > 0; rank++ {
 		k, _, after, _ := rest.next()
 		if c := bytes.Compare(k, key); c == 0 {
 			return rank, from, len(p) - len(after)
-		} else if c > 0 {
+		} else if c > 0 && !id.IsTable() {
 			break
 		}
 		rest, from = after, len(p)-len(after)
@@ -92,15 +121,15 @@ func (p packedMap) seek(key []byte) (rank, from, to int) {
 // A ModuleMap is one map of an opened value. It is valid as long as the ModuleValue, and so are the rules for its slices.
 type ModuleMap struct {
 	m  *ModuleValue
-	id uint32
+	id MapID
 }
 
 // Map returns map id, which must not be 0: that one holds the value's terms.
-func (m *ModuleValue) Map(id uint32) ModuleMap { return ModuleMap{m, id} }
+func (m *ModuleValue) Map(id MapID) ModuleMap { return ModuleMap{m, id} }
 
 // Maps iterates over the maps that are not empty, by ascending id. Map 0 has the terms as its keys, and must only be read.
-func (m *ModuleValue) Maps() iter.Seq2[uint32, ModuleMap] {
-	var ids []uint32
+func (m *ModuleValue) Maps() iter.Seq2[MapID, ModuleMap] {
+	var ids []MapID
 	if m.o != nil {
 		if all := m.o.allMaps(); len(all) > 0 {
 			ids = slices.Sorted(maps.Keys(all))
@@ -108,11 +137,11 @@ func (m *ModuleValue) Maps() iter.Seq2[uint32, ModuleMap] {
 	} else {
 		for id := range inlineRecords(m.v.inline()) {
 			if id >= mapRecord {
-				ids = append(ids, uint32(id))
+				ids = append(ids, MapID(id-mapRecord))
 			}
 		}
 	}
-	return func(f func(uint32, ModuleMap) bool) {
+	return func(f func(MapID, ModuleMap) bool) {
 		for _, id := range ids {
 			if !f(id, m.Map(id)) {
 				return
@@ -121,7 +150,7 @@ func (m *ModuleValue) Maps() iter.Seq2[uint32, ModuleMap] {
 	}
 }
 
-func (x ModuleMap) tree() *omap.Map { return x.m.o.allMaps()[x.id] }
+func (x ModuleMap) tree() *table.Table { return x.m.o.allMaps()[x.id] }
 
 func (x ModuleMap) packed() packedMap {
 	b := x.m.v.inline()
@@ -154,17 +183,17 @@ func (x ModuleMap) Get(key []byte) (value []byte, found bool) {
 		return x.tree().Get(key)
 	}
 	p := x.packed()
-	_, from, to := p.seek(key)
+	_, from, to := p.seek(x.id, key)
 	_, value, _, found = p[from:to].next()
 	return value, found
 }
 
-// Rank returns how many keys are below key, and whether it exists.
+// Rank returns how many keys of a map are below key, and whether it exists.
 func (x ModuleMap) Rank(key []byte) (rank int, found bool) {
 	if x.m.o != nil {
-		return x.tree().Rank(key)
+		return x.tree().Rank(0, key)
 	}
-	rank, from, to := x.packed().seek(key)
+	rank, from, to := x.packed().seek(x.id, key)
 	return rank, from < to
 }
 
@@ -196,8 +225,8 @@ func (x ModuleMap) Walk(rank int, down bool, f func(key, value []byte) bool) {
 	}
 }
 
-// Set stores copies of key and value, which must be within the limits and must not lie in this module value. It reports
-// whether the key is new.
+// Set stores copies of key and value, which the MapID must accept, and which must not lie in this module value. It reports
+// whether the key is new. The caller has required the Format.
 func (x ModuleMap) Set(key, value []byte) (added bool) { return x.change(key, value, true) }
 
 // Delete removes key, which must not lie in this module value, and reports whether it existed.
@@ -243,7 +272,8 @@ func (x ModuleMap) changeInline(key, value []byte, set bool) (added, fits bool) 
 	}
 	old, id := x.m.v.inline(), mapRecord+uint64(x.id)
 	at, start, end := findInline(old, id)
-	_, from, to := packedMap(old[start:end]).seek(key)
+	p := packedMap(old[start:end])
+	_, from, to := p.seek(x.id, key)
 	size := end - start - (to - from)
 	if set {
 		size += fieldSize(key) + fieldSize(value)
@@ -255,10 +285,17 @@ func (x ModuleMap) changeInline(key, value []byte, set bool) (added, fits bool) 
 	if len(b)+size+len(old)-end > typeHeader(old).maxInline() {
 		return false, false
 	}
-	if b = append(b, old[start:start+from]...); set {
+	place := from
+	if set && x.id.IsTable() {
+		place = p.placeRow(key, value)
+	}
+	// The entry goes to its place, and p[from:to] goes.
+	b = append(append(b, p[:min(place, from)]...), p[min(place, to):place]...)
+	if set {
 		b = appendField(appendField(b, key), value)
 	}
-	x.m.v.setInline(kindModule, append(b, old[start+to:]...))
+	b = append(append(b, p[place:max(place, from)]...), p[max(place, to):]...)
+	x.m.v.setInline(kindModule, append(b, old[end:]...))
 	return from == to, true
 }
 
@@ -283,7 +320,7 @@ func (x ModuleMap) pack(limit int, f func(packedMap)) {
 }
 
 // allMaps returns the maps that are not empty.
-func (o *moduleObject) allMaps() map[uint32]*omap.Map {
+func (o *moduleObject) allMaps() map[MapID]*table.Table {
 	if o.revertMaps != nil {
 		o.maps, o.revertMaps = o.revertMaps(), nil
 	}
@@ -291,36 +328,42 @@ func (o *moduleObject) allMaps() map[uint32]*omap.Map {
 }
 
 // changeEntry sets or deletes an entry, and reports whether it has added one.
-func (o *moduleObject) changeEntry(id uint32, key, value []byte, set bool) (added bool) {
+func (o *moduleObject) changeEntry(id MapID, key, value []byte, set bool) (added bool) {
 	t := o.maps[id]
 	if t == nil {
 		if o.maps == nil {
-			o.maps = map[uint32]*omap.Map{}
+			o.maps = map[MapID]*table.Table{}
 		}
-		t = &omap.Map{}
+		if t = (&table.Table{}); id.IsTable() {
+			t = table.NewRows(o.hashKey)
+		}
 		o.maps[id] = t
 	}
 	before := t.Len()
 	o.countMap(id, t, -1)
-	if set {
-		added = t.Set(key, value)
-	} else {
+	switch {
+	case !set:
 		t.Delete(key)
 		value = nil
+	case o.table == nil: // it is being loaded
+		added = t.Stage(key, value)
+	default:
+		added = t.Set(key, value)
 	}
+	o.longKeys = o.longKeys || len(key) > MaxShortMapKey
 	if o.countMap(id, t, 1); t.Len() == 0 {
 		delete(o.maps, id)
 	}
 	if id == termsMap && o.table != nil {
 		o.table.terms.change(key, o.slot, set)
-	} else if reserved.Is(id, key) {
+	} else if reserved.Is(uint64(id), key) {
 		o.changedReserved(key, value, t.Len()-before)
 	}
 	return added
 }
 
 // countMap adds a map to the object's sums, or with a sign of -1 subtracts it.
-func (o *moduleObject) countMap(id uint32, t *omap.Map, sign int) {
+func (o *moduleObject) countMap(id MapID, t *table.Table, sign int) {
 	o.entries, o.bytes, o.used = o.entries+sign*t.Len(), o.bytes+sign*t.Bytes(), o.used+sign*t.Memory()
 	if id == termsMap {
 		o.used += sign * (t.Bytes()*9/8 + termBytes*t.Len())
@@ -335,10 +378,11 @@ func (o *moduleObject) copyMaps(m *ModuleValue) {
 			continue
 		}
 		if o.maps == nil {
-			o.maps = map[uint32]*omap.Map{}
+			o.maps = map[MapID]*table.Table{}
 		}
 		o.maps[id] = x.tree().Clone()
 		o.countMap(id, o.maps[id], 1)
+		o.longKeys = m.o.longKeys
 		if id == reserved.Map {
 			o.countReserved()
 		}
@@ -346,39 +390,46 @@ func (o *moduleObject) copyMaps(m *ModuleValue) {
 }
 
 // unpack adds the entries of a valid record.
-func (o *moduleObject) unpack(id uint32, p packedMap) {
+func (o *moduleObject) unpack(id MapID, p packedMap) {
 	for key, value, rest, ok := p.next(); ok; key, value, rest, ok = rest.next() {
 		o.changeEntry(id, key, value, true)
 	}
 }
 
-// entriesFrom calls f with the row of every entry whose sub-key is not below from, in order, until it returns false.
-func (o *moduleObject) entriesFrom(from []byte, f func(sub, val []byte) bool) (done bool) {
-	var firstID uint32
-	var firstKey, sub []byte
-	if from != nil {
-		firstID, firstKey = splitEntrySub(from)
-	}
+// An entryCursor is a position in the first index of a map. The zero value is before all entries.
+type entryCursor struct {
+	id       MapID
+	position []byte
+}
+
+// entriesFrom calls f with the row of every entry from the cursor on, in order. If f returns false, the cursor is set to that entry.
+func (o *moduleObject) entriesFrom(c *entryCursor, f func(sub, val []byte) bool) (done bool) {
+	var sub []byte
 	done = true
 	for _, id := range slices.Sorted(maps.Keys(o.maps)) {
 		rank := 0
-		if id < firstID || !done {
+		if id < c.id || !done {
 			continue
-		} else if id == firstID {
-			rank, _ = o.maps[id].Rank(firstKey)
+		} else if id == c.id {
+			rank, _ = o.maps[id].Rank(0, c.position)
 		}
 		o.maps[id].Walk(rank, false, func(key, value []byte) bool {
 			sub = appendEntrySub(sub[:0], id, key)
-			done = f(sub, value)
-			return done
+			if done = f(sub, value); done {
+				return true
+			}
+			if c.id, c.position = id, bytes.Clone(key); id.IsTable() {
+				c.position, _ = table.AppendPosition(nil, 0, key, value)
+			}
+			return false
 		})
 	}
 	return done
 }
 
 // revertedMaps returns the maps of o as they were before the touches, which are those of entries, newest first.
-func (ks *Keyspace) revertedMaps(o *moduleObject, touches []*touch) map[uint32]*omap.Map {
-	earlier, copied := &moduleObject{maps: maps.Clone(o.maps)}, map[uint32]bool{}
+func (ks *Keyspace) revertedMaps(o *moduleObject, touches []*touch) map[MapID]*table.Table {
+	earlier, copied := &moduleObject{maps: maps.Clone(o.maps)}, map[MapID]bool{}
 	for _, t := range touches {
 		id, key := splitEntrySub(ks.span(t.name))
 		if !copied[id] && o.maps[id] != nil {

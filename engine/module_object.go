@@ -5,7 +5,7 @@ package engine
 //	(empty)           the typeHeader; since store format 12 it may be followed by the log2 of the page size, u8, which overrides its own
 //	id u32            length u32 of a buffer that is not empty
 //	id u32, page u32  a page, perhaps without trailing zeros; a page of zeros needs no row
-//	id u32, "entry", key  an entry of a map: see module_map.go
+//	id u32, "entry", key  an entry of a map, or with "table" of a table: see module_map.go
 //
 // A load meets the rows in this order. putElement refuses a page that comes early, so an Applier retries it.
 
@@ -14,8 +14,9 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/evald/evald/engine/omap"
+	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/siphash"
 )
 
 const (
@@ -42,18 +43,21 @@ type moduleObject struct {
 	used    int       // memory of the buffers and maps
 	scope   uint64    // the undo scope in which a touchWhole covers every change
 
-	maps    map[uint32]*omap.Map
+	maps    map[MapID]*table.Table
 	entries int          // of all maps
 	table   *objectTable // that indexes its terms and its deadline, or nil
 	slot    uint32       // its name there
+
+	hashKey  *siphash.Key // for new tables, which then scan in the same order on all nodes; nil: a random one
+	longKeys bool         // a map has had a key above MaxShortMapKey
 
 	// Derived from reserved entries.
 	deadline int64 // Unix ms, or 0
 	due      int64 // its time in the queue of deadlines, which is later after a failure; 0: not queued
 	vectors  []vectorSet
 
-	revertMaps func() map[uint32]*omap.Map // only in a Version: makes its maps, at their first use
-	reverted   map[uint32][]byte           // only in a Version: the buffers that differ from the present ones, which it shares
+	revertMaps func() map[MapID]*table.Table // only in a Version: makes its maps, at their first use
+	reverted   map[uint32][]byte             // only in a Version: the buffers that differ from the present ones, which it shares
 }
 
 func newModuleObject(h typeHeader) *moduleObject {
@@ -180,8 +184,11 @@ func (o *moduleObject) putElement(sub, val []byte) error {
 			return errModuleRow
 		}
 		clear(page[copy(page, val):])
-	case isEntrySub(sub) && len(val) <= MaxMapValue:
+	case isEntrySub(sub):
 		id, key := splitEntrySub(sub)
+		if !id.Accepts(key, val) {
+			return errModuleRow
+		}
 		o.changeEntry(id, key, val, true)
 	default:
 		return errModuleRow
@@ -223,7 +230,7 @@ func (o *moduleObject) elements(f func(sub, val []byte) bool) {
 			}
 		}
 	}
-	o.entriesFrom(nil, f)
+	o.entriesFrom(&entryCursor{}, f)
 }
 
 // length is an upper bound for the number of rows.

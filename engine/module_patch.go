@@ -64,7 +64,7 @@ func (c *Change) AppendPatch(b []byte) ([]byte, bool) {
 	return m.appendEntries(m.appendEdits(b, edits), entries), true
 }
 
-func appendOperation(b []byte, kind byte, n uint32) []byte {
+func appendOperation(b []byte, kind byte, n MapID) []byte {
 	return binary.AppendUvarint(append(b, kind), uint64(n))
 }
 
@@ -73,13 +73,13 @@ func (m *ModuleValue) appendEdits(b []byte, edits []bufferEdit) []byte {
 	for i := 0; i < len(edits); i++ {
 		e, buffer := edits[i], m.Buffer(edits[i].id)
 		if i == 0 || edits[i-1].id != e.id {
-			b = binary.AppendUvarint(appendOperation(b, 'r', e.id), uint64(len(buffer)))
+			b = binary.AppendUvarint(appendOperation(b, 'r', MapID(e.id)), uint64(len(buffer)))
 		}
 		for ; i+1 < len(edits) && edits[i+1].id == e.id && edits[i+1].from <= e.to+patchGap; i++ {
 			e.to = max(e.to, edits[i+1].to)
 		}
 		if e.to = min(e.to, len(buffer)); e.from < e.to {
-			b = appendField(binary.AppendUvarint(appendOperation(b, 'w', e.id), uint64(e.from)), buffer[e.from:e.to])
+			b = appendField(binary.AppendUvarint(appendOperation(b, 'w', MapID(e.id)), uint64(e.from)), buffer[e.from:e.to])
 		}
 	}
 	return b
@@ -103,7 +103,7 @@ func (m *ModuleValue) appendEntries(b []byte, subs [][]byte) []byte {
 		}
 	}
 	if terms {
-		b = appendOperation(b, 't', uint32(m.Map(termsMap).Len()))
+		b = appendOperation(b, 't', MapID(m.Map(termsMap).Len()))
 		m.Terms(func(term []byte) bool {
 			b = appendField(b, term)
 			return true
@@ -155,20 +155,27 @@ func (db *DB) ApplyPatch(key, patch []byte) error {
 }
 
 func (m *ModuleValue) applyOperation(r *patchReader) error {
-	kind, id := r.number('z'), uint32(r.number(math.MaxUint32))
+	kind, most := r.number('z'), uint64(math.MaxUint32)
+	if kind == 's' || kind == 'd' {
+		most = uint64(LastTable)
+	}
+	id := MapID(r.number(most))
 	switch kind {
 	case 'r':
 		if n := r.number(MaxModuleBuffer); !r.failed {
-			m.Resize(id, n)
+			m.Resize(uint32(id), n)
 			return nil
 		}
 	case 'w':
-		if at, b := r.number(MaxModuleBuffer), r.field(MaxModuleBuffer); !r.failed && at+len(b) <= len(m.Buffer(id)) {
-			m.Write(id, at, b)
+		if at, b := r.number(MaxModuleBuffer), r.field(MaxModuleBuffer); !r.failed && at+len(b) <= len(m.Buffer(uint32(id))) {
+			m.Write(uint32(id), at, b)
 			return nil
 		}
 	case 's':
-		if key, value := r.field(MaxMapKey), r.field(MaxMapValue); !r.failed && id != termsMap {
+		if key, value := r.field(MaxMapKey), r.field(MaxMapValue); !r.failed && id != termsMap && id.Accepts(key, value) {
+			if err := m.v.db.ks.RequireFormat(id.Format(key)); err != nil {
+				return err
+			}
 			m.Map(id).Set(key, value)
 			return nil
 		}
@@ -180,7 +187,7 @@ func (m *ModuleValue) applyOperation(r *patchReader) error {
 	case 't':
 		var terms [][]byte
 		for ; id > 0 && !r.failed; id-- {
-			terms = append(terms, r.field(MaxMapKey))
+			terms = append(terms, r.field(MaxShortMapKey))
 		}
 		if !r.failed {
 			m.SetTerms(terms)

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"math"
 
 	"github.com/evald/evald/engine/rdb"
 )
@@ -175,6 +174,9 @@ func (c ModuleCodec) load(d *rdb.ModuleData, fits func(bytes int64) bool, yield 
 	if refused || err == nil && fits != nil && !fits(m.o.memory()) {
 		return nil, rdb.ErrTooLarge
 	}
+	if err == nil {
+		m.o.settle(yield)
+	}
 	return m, err
 }
 
@@ -231,7 +233,7 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData, yield func(bytes int)) (*ModuleV
 	t := typeHeader(d.Fields[0].String).decode()
 	m := NewModuleValue(t)
 	for f := d.Fields[1:]; len(f) > 0; f = f[2:] {
-		if f[0].Tag != rdb.IntField || f[0].Int > mapRecord+math.MaxUint32 || f[1].Tag != rdb.StringField ||
+		if f[0].Tag != rdb.IntField || f[0].Int > mapRecord+uint64(LastTable) || f[1].Tag != rdb.StringField ||
 			len(f[1].String) > MaxModuleBuffer {
 			return nil, rdb.ErrFormat
 		}
@@ -239,8 +241,8 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData, yield func(bytes int)) (*ModuleV
 		switch id, b := f[0].Int, f[1].String; {
 		case id < mapRecord:
 			m.o.fill(uint32(id), b)
-		case packedMap(b).valid():
-			m.o.unpack(uint32(id), b)
+		case packedMap(b).valid(MapID(id - mapRecord)):
+			m.o.unpack(MapID(id-mapRecord), b)
 		default:
 			return nil, rdb.ErrFormat
 		}

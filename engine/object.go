@@ -139,6 +139,7 @@ func (t *objectTable) attach(v object, slot uint32, add bool) {
 	}
 	t.terms.changeAll(o, slot, add)
 	if add {
+		o.settle(nil)
 		o.table, o.slot, o.due = t, slot, 0
 		t.deadlines.schedule(o, o.deadline)
 		o.askForIndexes()

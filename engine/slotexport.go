@@ -74,11 +74,11 @@ type objectCopy struct {
 	changed map[string]struct{} // sub-keys
 	left    int64               // 0: complete or abandoned
 
-	elementCursor          // also the next offset, page or pending entry
-	buffers       []uint32 // of a module value, that are left
-	entry         []byte   // sub-key of the next entry of a module value's maps
-	groups        []string // whose pending entries are left
-	pending       bool     // all entries of the stream are sent
+	elementCursor             // also the next offset, page or pending entry
+	buffers       []uint32    // of a module value, that are left
+	entry         entryCursor // the next entry of a module value's maps
+	groups        []string    // whose pending entries are left
+	pending       bool        // all entries of the stream are sent
 }
 
 // Export begins to export slots of a shard. There is one export at a time.
@@ -451,9 +451,8 @@ func (x *Exporter) copyModule(c *objectCopy, o *moduleObject) bool {
 			}
 		}
 	}
-	return o.entriesFrom(c.entry, func(sub, val []byte) bool {
+	return o.entriesFrom(&c.entry, func(sub, val []byte) bool {
 		if x.full() {
-			c.entry = bytes.Clone(sub)
 			return false
 		}
 		x.put(sub, val)

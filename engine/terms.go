@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
+	"github.com/evald/evald/engine/table"
 )
 
 const (
@@ -73,7 +74,7 @@ func (ks *Keyspace) addsTerms(v object) {
 	}
 }
 
-// SetTerms replaces the value's terms. Each has at most MaxMapKey bytes, and must not lie in the value.
+// SetTerms replaces the value's terms. Each has at most MaxShortMapKey bytes, and must not lie in the value.
 func (m *ModuleValue) SetTerms(terms [][]byte) {
 	x, keep := m.Map(termsMap), map[string]bool{}
 	var added, removed [][]byte
@@ -125,9 +126,9 @@ type TermQuery struct {
 	None []Term
 }
 
-func hasAnyTerm(terms *omap.Map, any []Term) (found bool) {
+func hasAnyTerm(terms *table.Table, any []Term) (found bool) {
 	for _, t := range any {
-		rank, exact := terms.Rank(t.Text)
+		rank, exact := terms.Rank(0, t.Text)
 		if found = exact; t.Prefix {
 			terms.Walk(rank, false, func(term, _ []byte) bool {
 				found = bytes.HasPrefix(term, t.Text)

@@ -10,8 +10,8 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/engine/table"
 )
 
 // A Version is the value of a key at a position of a History. Later changes do not affect it, but it must be set again
@@ -60,7 +60,7 @@ func (v *Version) keep(block []byte) {
 // find returns the entry's block, nil if the key was absent, and the changePart records to undo in it.
 func (v *Version) find() (block []byte, parts []*touch) {
 	ks, k := v.h.ks, v.key
-	table := k.db.dict
+	keys := k.db.dict
 	settles := func(t *touch) bool {
 		switch {
 		case t.kind != touchEntry:
@@ -87,14 +87,14 @@ func (v *Version) find() (block []byte, parts []*touch) {
 			continue
 		}
 		if t.kind == touchFlush {
-			table = t.undo.(*flushed).dict
+			keys = t.undo.(*flushed).dict
 			break
 		}
 		if t.kind == touchEntry && bytes.Equal(ks.span(t.name), k.Name) && settles(t) {
 			return block, parts
 		}
 	}
-	if e := table.Find(k.Name); e != nil {
+	if e := keys.Find(k.Name); e != nil {
 		block = entryBlock(e)
 	}
 	return block, parts
@@ -191,7 +191,7 @@ func (v *Version) Module() *ModuleValue {
 	earlier := *m.o
 	earlier.table = nil // the indexes describe the present
 	if len(entries) > 0 {
-		earlier.revertMaps = func() map[uint32]*omap.Map { return ks.revertedMaps(m.o, entries) }
+		earlier.revertMaps = func() map[MapID]*table.Table { return ks.revertedMaps(m.o, entries) }
 	}
 	earlier.header, earlier.reverted = o.header, make(map[uint32][]byte, len(copied))
 	for id := range copied {

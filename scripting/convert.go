@@ -30,9 +30,12 @@ func (r *Runtime) reply(out command.Reply, v lua.Value, depth int) {
 		r.replyTable(out, v.Table(), depth)
 	default:
 		r.room(0)
-		if rows, ok := v.Host().(*module.Rows); ok {
-			rows.Reply(out, func() { r.room(0) })
-		} else {
+		switch host := v.Host().(type) {
+		case *module.Rows:
+			host.Reply(out, func() { r.room(0) })
+		case *module.Slice:
+			host.Reply(out, func() { r.room(0) }, func(b []byte) { r.replyBulk(out, b) })
+		default:
 			r.replySimple(out, v)
 		}
 	}

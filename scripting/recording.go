@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/scripting/trigger"
 )
 
@@ -69,9 +70,9 @@ type input struct {
 
 	Documents []rawText `json:"documents,omitzero"` // the results of redis.json; "" for a missing one
 
-	Version int                  `json:"version,omitempty"` // of a module's value
-	Buffers map[uint32]rawText   `json:"buffers,omitzero"`  // nil: there is no value
-	Maps    map[uint32][]rawText `json:"maps,omitzero"`     // keys and values in turns
+	Version int                        `json:"version,omitempty"` // of a module's value
+	Buffers map[uint32]rawText         `json:"buffers,omitzero"`  // nil: there is no value
+	Maps    map[engine.MapID][]rawText `json:"maps,omitzero"`     // keys and values in turns
 }
 
 // savedValue is a Lua value. The zero value is nil.

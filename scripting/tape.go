@@ -241,10 +241,10 @@ func (vm *interpreter) tapeModuleValue(c *lua.Call, db *engine.DB, key []byte, t
 }
 
 // saveMaps returns the keys and values of each map in turns. It is incomplete if the tape gets full.
-func (t *tape) saveMaps(m *engine.ModuleValue) (all map[uint32][]rawText) {
+func (t *tape) saveMaps(m *engine.ModuleValue) (all map[engine.MapID][]rawText) {
 	for id, x := range m.Maps() {
 		if all == nil {
-			all = map[uint32][]rawText{}
+			all = map[engine.MapID][]rawText{}
 		}
 		x.Walk(0, false, func(key, value []byte) bool {
 			fits := t.fits(len(key) + len(value))
@@ -257,9 +257,9 @@ func (t *tape) saveMaps(m *engine.ModuleValue) (all map[uint32][]rawText) {
 	return all
 }
 
-func restoreMap(m *engine.ModuleValue, id uint32, entries []rawText) (ok bool) {
+func restoreMap(m *engine.ModuleValue, id engine.MapID, entries []rawText) (ok bool) {
 	var terms [][]byte
-	for ; len(entries) >= 2 && len(entries[0]) <= engine.MaxMapKey; entries = entries[2:] {
+	for ; len(entries) >= 2 && id.Accepts([]byte(entries[0]), []byte(entries[1])); entries = entries[2:] {
 		if id == 0 {
 			terms = append(terms, []byte(entries[0]))
 		} else {

@@ -137,6 +137,9 @@ func restore(c *Ctx) error {
 		if err := codecs.AdjustRestored(&v, key); err != nil {
 			return err
 		}
+		if err := c.KS.RequireFormat(v.Loaded.(*engine.ModuleValue).Format()); err != nil {
+			return err
+		}
 	}
 	before := c.KS.Stats().Dirty
 	old := c.DB.Replaced(key)

@@ -16,6 +16,9 @@ const (
 	maxLeafBytes = 8192
 	fewEntries   = 64
 	maxChildren  = 64
+	// An inner node with long keys is split beyond maxInnerBytes, if it has minChildren. So its offsets fit 32 bits.
+	maxInnerBytes = 1 << 20
+	minChildren   = 4
 )
 
 // Map is an ordered map. The zero value is empty, and so is a nil *Map for reading.
@@ -139,9 +142,20 @@ func (n *node) resize(i, size int) []byte {
 	return n.data[from : from+size]
 }
 
+func appendKeyLength(dst, key []byte) []byte { return binary.AppendUvarint(dst, uint64(len(key))) }
+
+// separator returns a prefix of right that is above left, which is below right. It keeps the bytes that search compares first.
+func separator(left, right []byte) []byte {
+	n := 0
+	for n < len(left) && left[n] == right[n] {
+		n++
+	}
+	return right[:min(max(n+1, 8), len(right))]
+}
+
 func (n *node) replace(i int, key, value []byte) {
 	var prefix [binary.MaxVarintLen64]byte
-	w := binary.PutUvarint(prefix[:], uint64(len(key)))
+	w := len(appendKeyLength(prefix[:0], key))
 	b := n.resize(i, w+len(key)+len(value))
 	copy(b, prefix[:w])
 	copy(b[w+copy(b[w:], key):], value)
@@ -171,7 +185,7 @@ func (n *node) overfull() bool {
 	if n.children == nil {
 		return len(n.data) > leafBytes && len(n.ends) > fewEntries || len(n.data) > maxLeafBytes && len(n.ends) > 1
 	}
-	return len(n.children) > maxChildren
+	return len(n.children) > maxChildren || len(n.children) >= minChildren && len(n.data) > maxInnerBytes
 }
 
 // split moves the upper part of n to a new node. After an append it moves only the last entry, so that ascending keys fill
@@ -201,6 +215,10 @@ func (n *node) splitChild(i int, appended bool) {
 	for c := n.children[i].node; c.overfull(); {
 		right := c.split(appended)
 		key, _ := right.entry(0)
+		if c.children == nil {
+			last, _ := c.entry(len(c.ends) - 1)
+			key = separator(last, key)
+		}
 		n.insert(i+1, key, nil)
 		n.children = slices.Insert(n.children, i+1, child{right, right.count()})
 		n.children[i].count = c.count()
@@ -215,7 +233,8 @@ func (n *node) mergeChildren(i int) {
 	case a.count == 0:
 		*a = b
 	case b.count == 0:
-	case a.children == nil && len(a.data)+len(b.data) > leafBytes*3/4, len(a.children)+len(b.children) > maxChildren*3/4:
+	case a.children == nil && len(a.data)+len(b.data) > leafBytes*3/4, len(a.children)+len(b.children) > maxChildren*3/4,
+		len(a.data)+len(b.data) > maxInnerBytes:
 		return
 	default:
 		if b.children != nil {
@@ -248,11 +267,14 @@ func (m *Map) Bytes() int {
 }
 
 // Memory estimates the size in bytes. It depends only on the entries, not on their history.
-func (m *Map) Memory() int {
-	if m.Len() == 0 {
+func (m *Map) Memory() int { return Memory(m.Len(), m.Bytes()) }
+
+// Memory is Map.Memory for a number of entries and their summed lengths.
+func Memory(entries, bytes int) int {
+	if entries == 0 {
 		return 0
 	}
-	return 128 + m.bytes + m.bytes/8 + 8*m.n
+	return 128 + bytes + bytes/8 + 8*entries
 }
 
 // Get returns the value of key.

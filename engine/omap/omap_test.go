@@ -116,3 +116,35 @@ func BenchmarkInsert(b *testing.B) {
 		})
 	}
 }
+
+// TestSetSorted builds maps of up to three levels, also with keys that overfill inner nodes, and then changes them.
+func TestSetSorted(t *testing.T) {
+	for _, size := range []struct{ entries, keyBytes int }{{0, 8}, {65, 8}, {9000, 8}, {40, 300 << 10}, {70, 300 << 10}} {
+		rng, m, model := rand.New(rand.NewPCG(1, 1)), &Map{}, map[string][]byte{}
+		key := func(i int) []byte { return fmt.Appendf(bytes.Repeat([]byte("k"), size.keyBytes-8), "%08d", i) }
+		m.SetSorted(size.entries, func(i int) ([]byte, []byte) {
+			model[string(key(2*i))] = bytes.Repeat([]byte{byte(i)}, i%50)
+			return key(2 * i), model[string(key(2*i))]
+		})
+		for i := range size.entries {
+			if k := key(rng.IntN(2 * size.entries)); i%2 == 0 {
+				m.Set(k, []byte("new"))
+				model[string(k)] = []byte("new")
+			} else {
+				m.Delete(k)
+				delete(model, string(k))
+			}
+		}
+		compare(t, m, model, rng)
+		if largest := m.root.largestInner(); largest > maxInnerBytes+minChildren*size.keyBytes {
+			t.Errorf("an inner node has %d bytes", largest)
+		}
+	}
+}
+
+func (n *node) largestInner() (bytes int) {
+	for _, c := range n.children {
+		bytes = max(bytes, len(n.data), c.largestInner())
+	}
+	return bytes
+}

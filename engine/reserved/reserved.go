@@ -25,7 +25,7 @@ const (
 )
 
 // Is reports whether an entry of a map is reserved.
-func Is(mapID uint32, key []byte) bool { return mapID == Map && len(key) > 1 && key[0] == 0xff }
+func Is(mapID uint64, key []byte) bool { return mapID == Map && len(key) > 1 && key[0] == 0xff }
 
 // Deadline decodes the value of DeadlineKey. 0 means none.
 func Deadline(value []byte) int64 {

@@ -12,13 +12,15 @@ const (
 	V10 = 10
 	// V11 has no row that 0.7.0 could misread. It says that all nodes scan in one order, and check cursors.
 	V11 = 11
-	// V12 is the format of 0.8.0. Commits and tables have patches (package rowpatch), and the buffers of new module values larger rows.
+	// V12 has patches (package rowpatch) in commits and tables, and larger rows for the buffers of new module values.
 	V12 = 12
+	// V13 is the format of 0.8.0. Module values have tables (package table), and their maps have keys of any length.
+	V13 = 13
 
 	// Minimum is the format that every member and shard must read. The first write raises an older store to it.
 	Minimum = V10
 	// Current is the format that this program writes, and the newest that it reads.
-	Current = V12
+	Current = V13
 )
 
 // UpgradeAdvice ends the message about a node that does not read Minimum.

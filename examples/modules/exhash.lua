@@ -1,52 +1,34 @@
 #!lua name=exhash
 -- A hash whose fields expire, and have versions for optimistic locking.
---
--- Map 1 has the fields: name -> (version, expiry, value). An expiry of 0 means never.
--- Map 2 has the key (expiry, name) for each field that expires. The first of them is the deadline of the hash.
 
 local module = redis.register_module{name = 'exhash', version = 1, category = 'exhash'}
 local count_expired = module.counter{name = 'expired_fields'}
-local FIELDS, EXPIRIES = 1, 2
+local NEVER = 2 ^ 53 -- as an expiry, it sorts last
 local BATCH = 100 -- fields that one wake-up removes. If more are due, the next follows in a millisecond
-
-local function decode(entry)
-  local version, expiry, rest = struct.unpack('<dd', entry)
-  return entry:sub(rest), version, expiry
-end
 
 -- Returns a field's value, version and expiry. A wake-up can be late, so readers check the time themselves.
 local function get(hash, field)
-  local entry = hash and hash:map(FIELDS):get(field)
-  if not entry then return nil end
-  local value, version, expiry = decode(entry)
-  if expiry ~= 0 and expiry <= module.now() then return nil end
+  if not hash then return nil end
+  local value, version, expiry = hash.entries:get(field)
+  if not value or expiry <= module.now() then return nil end
   return value, version, expiry
-end
-
-local function remove(hash, field)
-  local entry = hash:map(FIELDS):get(field)
-  if not entry then return end
-  local _, _, expiry = decode(entry)
-  hash:map(FIELDS):delete(field)
-  hash:map(EXPIRIES):delete(module.key(expiry, field))
 end
 
 -- Ends every change: deletes an empty hash, or sets its deadline.
 local function finish(hash)
-  if hash:map(FIELDS):count() == 0 then return hash:delete() end
-  local first = hash:map(EXPIRIES):at(1)
-  hash:wake_at(first and (module.unkey(first)))
+  local field, _, _, expiry = hash.entries.expiring:at(1)
+  if not field then return hash:delete() end
+  hash:wake_at(expiry < NEVER and expiry or nil)
 end
 
 local Hash = module.type{
   name = 'exhash', version = 1,
+  tables = {entries = {
+    columns = {'field:string', 'value:string', 'version:integer', 'expiry:integer'}, key = 'field', indexes = {expiring = {'expiry'}},
+  }},
   wake = function(hash, now)
-    local due = hash:map(EXPIRIES):range(nil, module.key(now + 1), BATCH)
-    for _, entry in ipairs(due) do
-      local _, field = module.unkey(entry)
-      remove(hash, field)
-    end
-    count_expired(#due)
+    local expiring = hash.entries.expiring
+    count_expired(expiring:delete(1, math.min(expiring:last(now), BATCH)))
     finish(hash)
   end,
 }
@@ -60,10 +42,8 @@ module.command{
     local _, version, expiry = get(hash, field)
     version = version or 0
     module.check(not expected or expected == version, 'STALE the field has version ' .. version)
-    expiry = ttl == 'PX' and module.now() + milliseconds or ttl == 'KEEPTTL' and expiry or 0
-    remove(hash, field)
-    hash:map(FIELDS):set(field, struct.pack('<dd', version + 1, expiry) .. value)
-    if expiry ~= 0 then hash:map(EXPIRIES):set(module.key(expiry, field), '') end
+    expiry = ttl == 'PX' and module.now() + milliseconds or ttl == 'KEEPTTL' and expiry or NEVER
+    hash.entries:set(field, value, version + 1, expiry)
     finish(hash)
     return version + 1
   end,
@@ -75,7 +55,7 @@ module.command{
   flags = {'no-writes', 'fast'},
   callback = function(key, field)
     local value, version, expiry = get(Hash.open(key), field)
-    return value and {value, version, expiry == 0 and -1 or expiry - module.now()}
+    return value and {value, version, expiry == NEVER and -1 or expiry - module.now()}
   end,
 }
 
@@ -88,7 +68,7 @@ module.command{
     if not hash then return 0 end
     for _, field in ipairs(fields) do
       if get(hash, field) then removed = removed + 1 end
-      remove(hash, field)
+      hash.entries:delete(field)
     end
     finish(hash)
     return removed
@@ -102,7 +82,7 @@ module.command{
   callback = function(key)
     local hash = Hash.open(key)
     if not hash then return 0 end
-    return hash:map(FIELDS):count() - hash:map(EXPIRIES):count(nil, module.key(module.now() + 1))
+    return hash.entries:count() - hash.entries.expiring:last(module.now())
   end,
 }
 
@@ -114,7 +94,7 @@ module.command{
     module.check(cursor >= 0 and (count or 1) > 0, 'ERR invalid cursor or count')
     local hash, found = Hash.open(key), {}
     if not hash then return {0, found} end
-    local next_cursor, fields = hash:map(FIELDS):scan(cursor, count or 10)
+    local next_cursor, fields = hash.entries:scan(cursor, count or 10)
     for _, field in ipairs(fields) do
       local value = module.match(pattern or '*', field) and get(hash, field)
       if value then found[#found + 1], found[#found + 2] = field, value end

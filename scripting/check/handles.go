@@ -1,6 +1,6 @@
 package check
 
-// Misspelt fields and methods, and forbidden changes, of a module's values, buffers, maps, vectors and arrays.
+// Misspelt fields and methods, and forbidden changes, of a module's values, buffers, maps, tables, vectors and arrays.
 
 import (
 	"slices"
@@ -13,7 +13,7 @@ import (
 // handle is what an expression is known to be: a class of the stubs, or "".
 type handle struct {
 	class    string
-	declared *syntax.Table // of a Type or Value: the argument of module.type
+	declared *syntax.Table // of a Type or Value: the argument of module.type; of a Table: its part of that
 	stored   bool          // it is part of a key's value, and no scratch space
 }
 
@@ -106,7 +106,7 @@ func (h handleFinder) checkReadOnly(f *syntax.Function) {
 		h.report(at.Pos(), "command", what+" writes, and the command has the flag no-writes")
 	}
 	writing := map[string]string{"Value": "delete set_terms wake_at", "Map": "set delete delete_range", "Buffer": "resize write set move",
-		"Array": "fill copy sort add accumulate band bor bxor bandnot", "Vectors": "put remove"}
+		"Array": "fill copy sort add accumulate band bor bxor bandnot", "Vectors": "put remove", "Table": "set delete", "Index": "delete"}
 	syntax.WalkAll(f.Body, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Function:
@@ -188,9 +188,54 @@ func (h handleFinder) of(e syntax.Expr) handle {
 		}
 	case *syntax.Call:
 		found = h.result(e)
+	case *syntax.Index:
+		found = h.of(e.X).member(text(e.Key))
 	}
 	h.known[e] = found
 	return found
+}
+
+// members returns the declarations of a value's tables, or of a table's indexes.
+func (owner handle) members() syntax.Expr {
+	list, has := map[string]string{"Value": "tables", "Table": "indexes"}[owner.class]
+	if !has || owner.declared == nil {
+		return nil
+	}
+	return tableField(owner.declared, list)
+}
+
+// member returns the table of a value, or the index of a table.
+func (owner handle) member(name string) handle {
+	declared, ok := syntax.Follow(tableField(owner.members(), name)).(*syntax.Table)
+	switch {
+	case !ok:
+		return handle{}
+	case owner.class == "Value":
+		return handle{"Table", declared, true}
+	}
+	return handle{class: "Index", stored: true}
+}
+
+// memberNames returns the names of the members, and false unless they are all literals.
+func (owner handle) memberNames() (names []string, ok bool) {
+	members := owner.members()
+	list, ok := literalTable(members)
+	if !ok {
+		return nil, members == nil
+	}
+	for _, f := range list.Fields {
+		names = append(names, text(f.Key))
+	}
+	return names, !slices.Contains(names, "")
+}
+
+// literalTable returns the constructor of a table that nothing else can extend.
+func literalTable(e syntax.Expr) (*syntax.Table, bool) {
+	if name, named := e.(*syntax.Name); named && name.Var != nil && len(name.Var.Reads) > 1 {
+		return nil, false
+	}
+	t, ok := syntax.Follow(e).(*syntax.Table)
+	return t, ok
 }
 
 // common returns what all expressions are, apart from nil and false.
@@ -237,12 +282,9 @@ func (h handleFinder) result(call *syntax.Call) handle {
 // fieldNames returns the fields of a type, and false unless they are all literals.
 func fieldNames(declared *syntax.Table) (names []string, ok bool) {
 	fields := tableField(declared, "fields")
-	list, ok := syntax.Follow(fields).(*syntax.Table)
+	list, ok := literalTable(fields)
 	if !ok {
 		return nil, fields == nil
-	}
-	if name, named := fields.(*syntax.Name); named && name.Var != nil && len(name.Var.Reads) > 1 { // it may be extended
-		return nil, false
 	}
 	for _, f := range list.Fields {
 		name, _, _ := strings.Cut(text(f.Value), ":")
@@ -259,15 +301,18 @@ func (h handleFinder) checkName(at syntax.Node, owner handle, name string, metho
 	if owner.class == "Vectors" {
 		what = "this set of vectors"
 	}
-	if owner.class == "Value" && !method {
+	if (owner.class == "Value" || owner.class == "Table") && !method {
 		if owner.declared == nil {
 			return
 		}
 		fields, known := fieldNames(owner.declared)
-		if !known {
+		members, listed := owner.memberNames()
+		if !known || !listed {
 			return
 		}
-		names, kind = append(names, fields...), "field"
+		if names, kind = slices.Concat(names, fields, members), "field"; owner.class == "Table" {
+			kind = "index"
+		}
 	}
 	if !slices.Contains(names, name) {
 		h.report(at.Pos(), "undefined", what+" has no "+kind+" '"+name+"'"+similar(name, names))

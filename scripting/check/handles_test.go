@@ -10,12 +10,19 @@ import (
 func TestModuleHandles(t *testing.T) {
 	const head = `#!lua name=m
 local module = redis.register_module{}
-local T = module.type{name = 't', fields = {'count', 'label:string'}}
+local T = module.type{name = 't', fields = {'count', 'label:string'},
+	tables = {rows = {columns = {'name:string', 'n:number'}, key = 'name', indexes = {ranked = {'-n'}}}}}
 local function open(key) return module.check(T.open(key), 'ERR none') end
 module.command{syntax = 'M.A key', callback = function(key)
 `
 	c := check.New(commands())
 	for body, want := range map[string]string{
+		"return open(key).rows.ranked:slice(1, 2):flat():list()":         "",
+		"return open(key).row:get('a')":                                  "no field 'row': did you mean rows?",
+		"return open(key).rows:rank('a')":                                "this table has no method 'rank'",
+		"return open(key).rows.rankd:rank('a')":                          "no index 'rankd': did you mean ranked?",
+		"local x = open(key).rows.ranked return x:range(1, 2)":           "this index has no method 'range'",
+		"return open(key).rows.ranked:slice(1, 2):lst()":                 "this slice has no method 'lst'",
 		"local v = T.open(key) or T.create(key) v.cuont = 1":             "no field 'cuont': did you mean count?",
 		"local function f(v) return v.lable end return f(open(key))":     "no field 'lable'",
 		"return open(key):bufer(1)":                                      "no method 'bufer'",

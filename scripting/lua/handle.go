@@ -75,7 +75,8 @@ func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
 	if uint8(i) == fastGetField {
 		if u.fields != nil {
 			r, ok = t.s.getField(u.fields, at(k, operandC(i)).string())
-		} else if u.record != nil {
+		}
+		if !ok && u.record != nil {
 			r, ok = u.record.Field(*at(k, operandC(i)))
 		}
 	} else if f := at(base, operandC(i)).Number(); u.sequence != nil && float64(int(f)) == f { // other types read as NaN

@@ -50,7 +50,7 @@ func ElementTypes() []string {
 	return strings.Split(strings.ReplaceAll(line, "'", ""), "|")
 }
 
-var moduleResult = regexp.MustCompile(`\): redis\.(Value|Buffer|Map|Array|Vectors)([?, ]|$)`)
+var moduleResult = regexp.MustCompile(`\): redis\.(Value|Buffer|Map|Array|Vectors|Slice)([?, ]|$)`)
 
 // ModuleResult returns the class that a method of a module's class returns, or "".
 func ModuleResult(class, method string) string {

@@ -96,7 +96,7 @@ func TestMapMethods(t *testing.T) {
 			"[[a b] [terms] []]"},
 		"number":   {"m:set('kept', '') m:set(1, 'x')", "ERR ...a key must be a string, not number; module.key encodes numbers..."},
 		"value":    {"m:set('a', 1)", "ERR ...string expected, got number..."},
-		"long":     {"m:set(('x'):rep(65537), '')", "ERR ...a key has at most 64 KB..."},
+		"long":     {"for i = 1, 40 do m:set(k(('x'):rep(300000), i), '') end return {m:count(), (m:rank(k(('x'):rep(300000), 17)))}", "[40 17]"},
 		"nan":      {"k(0/0)", "ERR ...other than NaN..."},
 		"unkey":    {"module.unkey('\\48abc')", "ERR ...not a result of module.key..."},
 		"label":    {"v.label = 1", "ERR ...field 'label' takes a string, not number..."},

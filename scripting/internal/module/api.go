@@ -82,6 +82,8 @@ type API struct {
 	env   *command.Env
 
 	value, buffer, entries, array, vectors class
+	table, index, slice                    class
+	scratch                                rowScratch
 	cursors                                cursors
 	work                                   *workspace
 	memos                                  memos

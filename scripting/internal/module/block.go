@@ -45,6 +45,13 @@ func (hs *API) block(c *lua.Call) int {
 	return 0
 }
 
+// woken is module.woken().
+func (hs *API) woken(c *lua.Call) int {
+	hs.run.Frames.Command(c)
+	caller, _ := hs.host.Caller()
+	return hs.returnInput(c, "module.woken", lua.Bool(caller.Mode&command.Rerun != 0))
+}
+
 // Block returns what a call that is Blocked waits for.
 func (f *Frame) Block() command.Block {
 	b := command.Block{Wait: f.wait, RetryAt: f.retryAt, Timeout: command.Reply.Nil}

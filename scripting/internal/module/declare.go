@@ -28,6 +28,7 @@ type Type struct {
 	library          Library // nil without upgrade
 	fields           []string
 	fieldTypes       []fieldType
+	tables           []*tableType
 	offsets          *lua.Table // of the fields that hold numbers, by name
 	upgrade, wake    lua.Value
 	load, save, copy lua.Value
@@ -65,6 +66,7 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "regex", Fn: hs.regex},
 		{Name: "replicate", Fn: hs.replicate},
 		{Name: "block", Fn: hs.block},
+		{Name: "woken", Fn: hs.woken},
 		{Name: "notify", Fn: hs.notify},
 		{Name: "now", Fn: hs.now},
 		{Name: "from_primary", Fn: hs.fromPrimary},
@@ -84,12 +86,14 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 
 // declareType is module.type.
 func (hs *API) declareType(c *lua.Call, lib Library, m *Module) int {
-	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "wake", "rdb")
+	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.type", c.Arg(1), "name", "version", "fields", "tables", "upgrade", "wake",
+		"rdb")
 	t := &Type{upgrade: d.Get("upgrade", lua.KindFunction), wake: d.Get("wake", lua.KindFunction)}
 	if !t.upgrade.IsNil() { // otherwise a reused handle would keep a deleted library alive
 		t.library = lib
 	}
 	t.declareFields(hs.state, d)
+	hs.declareTables(t, d)
 	t.ModuleType = engine.ModuleType{Name: d.Text("name"), Version: d.Version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.Require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := hs.env.Table.Codecs()[t.Name] // Go code trusts its buffers

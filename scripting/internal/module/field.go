@@ -102,6 +102,9 @@ func (h *valueHandle) wroteQuickly() {
 
 func (hs *API) getField(c *lua.Call) int {
 	h := checkValue(c)
+	if i := h.typ.table(c.CheckBytes(2)); i >= 0 {
+		return c.Return1(hs.valueTable(c, h, i))
+	}
 	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() && !slices.Contains(h.typ.fields, c.Arg(2).Str()) {
 		return c.Return1(method)
 	}

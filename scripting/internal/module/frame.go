@@ -32,6 +32,7 @@ type Frame struct {
 	unsettled    int            // bytes written since the limits were checked
 	grown        int64          // net bytes added by resizing, with those of the calling commands and of finished inner ones
 	budget       command.Budget // of module.charge; zero until its first call
+	sliced       []byte         // the cells of small slices
 	blocking
 }
 
@@ -102,7 +103,7 @@ func (u *Frames) Pop(kept bool) {
 		f.blocking = blocking{}
 	}
 	f.Cmd, f.inScript, f.Scattered, f.spec, f.argv, f.undeclared = &noCommand, false, false, nil, nil, nil
-	f.Parts, f.budget, u.Top = nil, command.Budget{}, f.outer
+	f.Parts, f.budget, f.sliced, u.Top = nil, command.Budget{}, f.sliced[:0], f.outer
 }
 
 // Bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.

@@ -1,6 +1,6 @@
 package module
 
-// The check that a deployment cannot misread stored values. The fields of a type's version are known from its loaded
+// The check that a deployment cannot misread stored values. The fields and tables of a type's version are known from its loaded
 // library. When an edit removes or changes that declaration, a row keeps them. Only edits are checked, never a start.
 
 import (
@@ -18,7 +18,7 @@ import (
 // layouts has the declared fields of one type, such as "count" and "label:string", by version. It is replaced, never modified.
 type layouts map[int][]string
 
-// Layouts is the engine.RowSource of layouts, by the type's name. A row's value is JSON.
+// Layouts is the engine.RowSource of layouts, by the type's name. Those of a table are under "type.table". A row's value is JSON.
 type Layouts map[string]layouts
 
 // Row returns the row of a type.
@@ -52,6 +52,25 @@ func (t *Type) layout() []string {
 	return list
 }
 
+// A declaration is the layout of a type's fields, or of one of its tables.
+type declaration struct {
+	*Type
+	table  *tableType
+	layout []string
+}
+
+// declarations returns those of the types, by their names in Layouts.
+func declarations(types map[string]*Type) map[string]declaration {
+	all := map[string]declaration{}
+	for name, t := range types {
+		all[name] = declaration{t, nil, t.layout()}
+		for _, table := range t.tables {
+			all[name+"."+table.name] = declaration{t, table, table.layout()}
+		}
+	}
+	return all
+}
+
 func hasPrefix(list, prefix []string) bool {
 	return len(list) >= len(prefix) && slices.Equal(list[:len(prefix)], prefix)
 }
@@ -78,21 +97,22 @@ func (hs *API) CheckLayouts(edits []Edit) error {
 	if err != nil {
 		return err
 	}
-	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	old, declared := declarations(before), declarations(after)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(declared))
 	slices.Sort(names)
 	names, next := slices.Compact(names), Layouts{}
 	for _, name := range names {
 		known := layouts{}
 		maps.Copy(known, hs.Layouts[name])
-		if old := before[name]; old != nil && (known[old.Version] == nil || !hasPrefix(known[old.Version], old.layout())) {
-			known[old.Version] = old.layout()
+		if d, ok := old[name]; ok && (known[d.Version] == nil || !hasPrefix(known[d.Version], d.layout)) {
+			known[d.Version] = d.layout
 		}
-		if t := after[name]; t != nil {
-			if err := hs.checkLayout(t, before[name], known); err != nil && !hs.ks.Replaying { // else a primary has accepted it
+		if d, ok := declared[name]; ok {
+			if err := hs.checkDeclaration(d, before[d.Name], known); err != nil && !hs.ks.Replaying { // else a primary has accepted it
 				return err
 			}
-			if fields := known[t.Version]; len(fields) <= len(t.fields) || !hasPrefix(fields, t.layout()) {
-				delete(known, t.Version) // the declaration covers it, or no value has it
+			if stored := known[d.Version]; len(stored) <= len(d.layout) || !hasPrefix(stored, d.layout) {
+				delete(known, d.Version) // the declaration covers it, or no value has it
 			}
 		}
 		next[name] = known
@@ -144,7 +164,41 @@ func (hs *API) mayHaveValues(t *Type, first, last int) bool {
 	return hs.env.Split != nil && hs.env.Split() || hs.ks.HasModuleValue(t.Name, first, last)
 }
 
-// checkLayout compares a declaration with the earlier layouts. old is the one that it replaces, or nil.
+// checkDeclaration compares a declaration with its earlier layouts. old is the type that it replaces, or nil.
+func (hs *API) checkDeclaration(d declaration, old *Type, known layouts) error {
+	if d.table == nil {
+		return hs.checkLayout(d.Type, old, known)
+	}
+	if err := hs.ks.RequireFormat(d.table.id.Format(nil)); err != nil {
+		return err
+	}
+	refuse := func(format string, args ...any) error {
+		return command.Error(fmt.Sprintf("ERR Table %s of type %s would ", d.table.name, d.Name) + fmt.Sprintf(format, args...))
+	}
+	for _, version := range slices.Sorted(maps.Keys(known)) {
+		switch stored := known[version]; {
+		case len(stored) < tableColumnsAt, hasPrefix(stored, d.layout), hasPrefix(d.layout, stored):
+		case version != d.Version && stored[0] == d.layout[0], !hs.mayHaveValues(d.Type, version, version):
+		case stored[0] != d.layout[0]:
+			return refuse("misread its stored rows: version %d has %s. Declare a table of another name too, and move the rows in upgrade",
+				version, stored[0])
+		default:
+			return refuse("misread its stored rows: version %d has %s, not %s. "+
+				"Add new columns at the end, or raise the version and give the type an upgrade callback",
+				version, describeTable(stored), describeTable(d.layout))
+		}
+	}
+	if old == nil || old.table([]byte(d.table.name)) >= 0 {
+		return nil
+	}
+	for _, gone := range old.tables {
+		if d.Type.table([]byte(gone.name)) < 0 && hs.mayHaveValues(old, 0, math.MaxInt) {
+			return refuse("replace table %s and strand its stored rows. Keep the name, or declare both tables", gone.name)
+		}
+	}
+	return nil
+}
+
 func (hs *API) checkLayout(t, old *Type, known layouts) error {
 	if stored, fields := known[t.Version], t.layout(); !hasPrefix(stored, fields) && !hasPrefix(fields, stored) &&
 		hs.mayHaveValues(t, t.Version, t.Version) {

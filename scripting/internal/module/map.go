@@ -16,7 +16,7 @@ import (
 
 type mapHandle struct {
 	value *valueHandle
-	id    uint32
+	id    engine.MapID
 }
 
 const (
@@ -40,7 +40,7 @@ func (hs *API) mapMethods() []lua.Function {
 func (hs *API) valueMap(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, stringFields-1)
 	return c.Return1(keptHandle(&h.maps, id, func() lua.Value {
-		return hs.state.NewHandle(&mapHandle{h, uint32(id)}, hs.entries.meta, hs.entries.methods)
+		return hs.state.NewHandle(&mapHandle{h, engine.MapID(id)}, hs.entries.meta, hs.entries.methods)
 	}))
 }
 
@@ -59,7 +59,7 @@ func checkMapKey(c *lua.Call, i int) []byte {
 		c.ArgError(i, "a key must be a string, not "+v.TypeName()+"; module.key encodes numbers")
 	}
 	if len(v.Bytes()) > engine.MaxMapKey {
-		c.ArgError(i, "a key has at most 64 KB")
+		c.ArgError(i, "a key has at most 512 MB")
 	}
 	return v.Bytes()
 }
@@ -100,8 +100,11 @@ func (hs *API) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 		hs.host.Throw(c, "ERR a value in a map has at most 512 MB")
 	}
 	x := hs.mutable(c, m.value).Map(m.id)
-	size := len(key) + len(value) + entryOverhead
+	size := entrySize(m.id, key, value)
 	if old, found := x.Get(key); !found {
+		if m.value.key != nil {
+			hs.requireFormat(c, m.id.Format(key))
+		}
 		hs.grow(c, size)
 	} else if bytes.Equal(old, value) {
 		return false
@@ -113,6 +116,20 @@ func (hs *API) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 	return added
 }
 
+func (hs *API) requireFormat(c *lua.Call, format byte) {
+	if err := hs.ks.RequireFormat(format); err != nil {
+		hs.host.Throw(c, err.Error())
+	}
+}
+
+// entrySize estimates the memory of an entry. A table's row is in an index too.
+func entrySize(id engine.MapID, key, value []byte) int {
+	if id.IsTable() {
+		return 2*len(key) + len(value) + 4*entryOverhead
+	}
+	return len(key) + len(value) + entryOverhead
+}
+
 // mapDelete is map:delete(key).
 func (hs *API) mapDelete(c *lua.Call) int {
 	return c.Return1(lua.Bool(hs.deleteEntry(c, checkMap(c), checkMapKey(c, 2))))
@@ -122,7 +139,7 @@ func (hs *API) deleteEntry(c *lua.Call, m *mapHandle, key []byte) bool {
 	x := hs.mutable(c, m.value).Map(m.id)
 	old, found := x.Get(key)
 	if found {
-		size := len(key) + len(old) + entryOverhead
+		size := entrySize(m.id, key, old)
 		hs.grow(c, -size)
 		x.Delete(key)
 		hs.wrote(c, size)
@@ -192,36 +209,61 @@ func (hs *API) mapAt(c *lua.Call) int {
 	return c.Return2(key, value)
 }
 
-// span returns the first rank and the number of entries for the arguments [from, to, limit, reverse].
-func (hs *API) span(c *lua.Call) (m *mapHandle, rank, n int, reverse bool) {
-	m, limit, reverse := checkMap(c), optLimit(c, 4), c.Arg(5).Truthy()
-	from, to := hs.bounds(c, m)
-	if rank = from; reverse {
-		rank = to - 1
+// A span is n entries of an index, from a rank on. A map has only index 0.
+type span struct {
+	index, rank, n   int
+	down, withValues bool // without withValues, a walk of a table may leave them out
+}
+
+// rankSpan returns the entries between two ranks of Lua, of a map with n entries. With reverse, rank 1 is the last entry.
+func rankSpan(first, last, n int, reverse bool) span {
+	first, last = max(fromStart(first, n), 0), min(fromStart(last, n), n-1)
+	s := span{rank: first, n: max(last-first+1, 0), down: reverse}
+	if reverse {
+		s.rank = n - 1 - first
 	}
-	return m, rank, min(to-from, limit), reverse
+	return s
+}
+
+// at returns the rank of entry i.
+func (s span) at(i int) int {
+	if s.down {
+		return s.rank - i
+	}
+	return s.rank + i
+}
+
+// keySpan returns the entries for the arguments [from, to, limit, reverse].
+func (hs *API) keySpan(c *lua.Call) (*mapHandle, span) {
+	m, limit := checkMap(c), optLimit(c, 4)
+	from, to := hs.bounds(c, m)
+	s := span{rank: from, n: min(to-from, limit), down: c.Arg(5).Truthy()}
+	if s.down {
+		s.rank = to - 1
+	}
+	return m, s
 }
 
 // mapRange is map:range([from, to, limit, reverse]).
 func (hs *API) mapRange(c *lua.Call) int {
-	m, rank, n, reverse := hs.span(c)
-	return c.Return2(hs.collect(c, m, rank, n, reverse, true))
+	m, s := hs.keySpan(c)
+	return c.Return2(hs.collect(c, m, s))
 }
 
 // mapValues is map:values([from, to, limit, reverse]).
 func (hs *API) mapValues(c *lua.Call) int {
-	m, rank, n, reverse := hs.span(c)
-	values := c.NewTable(min(n, listRoom), 0)
+	m, s := hs.keySpan(c)
+	values := c.NewTable(min(s.n, listRoom), 0)
 	c.Push(lua.TableValue(values)) // it counts as live memory
-	hs.walk(c, m, rank, n, reverse, func(i int, _, v []byte) { values.SetInt(hs.state, i+1, hs.heldString(c, v)) })
+	hs.walkIndex(c, m, s, func(i int, _, v []byte) { values.SetInt(hs.state, i+1, hs.heldString(c, v)) })
 	return 1
 }
 
 // mapNumbers is map:numbers([from, to, limit, reverse]).
 func (hs *API) mapNumbers(c *lua.Call) int {
 	const shortText = 64
-	m, rank, n, reverse := hs.span(c)
-	result, a := hs.scratchArray(c, array.F64, n)
+	m, s := hs.keySpan(c)
+	result, a := hs.scratchArray(c, array.F64, s.n)
 	c.Push(result) // it counts as live memory
 	var long []int
 	put := func(i int, x lua.Value) {
@@ -231,7 +273,7 @@ func (hs *API) mapNumbers(c *lua.Call) int {
 		}
 		binary.LittleEndian.PutUint64(a.buffer.bytes[8*i:], math.Float64bits(f))
 	}
-	hs.walk(c, m, rank, n, reverse, func(i int, _, v []byte) {
+	hs.walkIndex(c, m, s, func(i int, _, v []byte) {
 		if len(v) > shortText {
 			long = append(long, i)
 			return
@@ -240,11 +282,8 @@ func (hs *API) mapNumbers(c *lua.Call) int {
 		put(i, strictNumber(v, x, ok))
 	})
 	for _, i := range long { // reading these draws steps, so each needs a copy
-		at, text := rank+i, lua.Nil
-		if reverse {
-			at = rank - i
-		}
-		hs.walk(c, m, at, 1, false, func(_ int, _, v []byte) { text = hs.heldString(c, v) })
+		text := lua.Nil
+		hs.walkIndex(c, m, span{rank: s.at(i), n: 1}, func(_ int, _, v []byte) { text = hs.heldString(c, v) })
 		x, ok := c.ToNumber(text)
 		put(i, strictNumber(text.Bytes(), x, ok))
 	}
@@ -253,44 +292,35 @@ func (hs *API) mapNumbers(c *lua.Call) int {
 
 // mapSlice is map:slice(first, last[, reverse]).
 func (hs *API) mapSlice(c *lua.Call) int {
-	m, first, last, reverse := checkMap(c), checkRank(c, 2), checkRank(c, 3), c.Arg(4).Truthy()
-	n := hs.liveMap(c, m).Len()
-	first, last = max(fromStart(first, n), 0), min(fromStart(last, n), n-1)
-	if reverse {
-		return c.Return2(hs.collect(c, m, n-1-first, last-first+1, true, true))
-	}
-	return c.Return2(hs.collect(c, m, first, last-first+1, false, true))
+	m, first, last := checkMap(c), checkRank(c, 2), checkRank(c, 3)
+	return c.Return2(hs.collect(c, m, rankSpan(first, last, hs.liveMap(c, m).Len(), c.Arg(4).Truthy())))
 }
 
-// collect returns the keys, and perhaps the values, of up to n entries from a rank on.
-func (hs *API) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues bool) (lua.Value, lua.Value) {
-	n = max(min(n, hs.liveMap(c, m).Len()), 0)
-	keys, values := c.NewTable(min(n, listRoom), 0), c.NewTable(min(n, listRoom), 0)
+// collect returns the keys and the values of a map's entries.
+func (hs *API) collect(c *lua.Call, m *mapHandle, s span) (lua.Value, lua.Value) {
+	keys, values := c.NewTable(min(s.n, listRoom), 0), c.NewTable(min(s.n, listRoom), 0)
 	c.Push(lua.TableValue(keys)) // they count as live memory
 	c.Push(lua.TableValue(values))
-	hs.walk(c, m, rank, n, down, func(i int, k, v []byte) {
+	hs.walkIndex(c, m, s, func(i int, k, v []byte) {
 		keys.SetInt(hs.state, i+1, hs.heldString(c, k))
-		if withValues {
-			values.SetInt(hs.state, i+1, hs.heldString(c, v))
-		}
+		values.SetInt(hs.state, i+1, hs.heldString(c, v))
 	})
 	c.Pop(2)
 	return lua.TableValue(keys), lua.TableValue(values)
 }
 
-// walk calls f for n entries from a rank on, with their number from 0, while the memory limit is held. It draws steps between batches.
-func (hs *API) walk(c *lua.Call, m *mapHandle, rank, n int, down bool, f func(i int, key, value []byte)) {
-	for done := 0; done < n; {
-		x, size, start := hs.liveMap(c, m), 0, rank+done
-		if down {
-			start = rank - done
-		}
+// walkIndex calls f for the entries, with their number from 0, while the memory limit is held. It draws steps between batches.
+func (hs *API) walkIndex(c *lua.Call, m *mapHandle, s span, f func(i int, key, value []byte)) {
+	// An index is shorter than its table if RESTORE has brought rows of another declaration.
+	for done, size := 0, 1; done < s.n && size > 0; {
+		x := hs.liveMap(c, m)
+		size = 0
 		hs.state.Hold()
-		x.Walk(start, down, func(k, v []byte) bool {
+		x.WalkIndex(s.index, s.at(done), s.down, s.withValues, func(k, v []byte) bool {
 			f(done, k, v)
 			done++
 			size += len(k) + len(v) + 2*bytesPerStep
-			return done < n && size < 2*bytesPerStep*entryBatch
+			return done < s.n && size < 2*bytesPerStep*entryBatch
 		})
 		hs.state.Release()
 		c.Steps(size / bytesPerStep)
@@ -302,18 +332,22 @@ func (hs *API) mapDeleteRange(c *lua.Call) int {
 	m, limit := checkMap(c), optLimit(c, 4)
 	hs.mutable(c, m.value)
 	from, to := hs.bounds(c, m)
-	n := min(to-from, limit)
-	var key []byte
-	for range n {
-		x, size := hs.mutable(c, m.value).Map(m.id), 0
-		x.Walk(from, false, func(k, v []byte) bool {
-			key, size = append(key[:0], k...), len(k)+len(v)+entryOverhead
+	return c.Return1(lua.Int(hs.deleteSpan(c, m, span{rank: from, n: min(to-from, limit)})))
+}
+
+// deleteSpan removes ascending entries, and returns how many.
+func (hs *API) deleteSpan(c *lua.Call, m *mapHandle, s span) (n int) {
+	for ; n < s.n; n++ {
+		key, found := hs.scratch.row, false
+		hs.liveMap(c, m).WalkIndex(s.index, s.rank, false, false, func(k, _ []byte) bool {
+			key, found = append(key[:0], k...), true
 			return false
 		})
-		hs.grow(c, -size)
-		x.Delete(key)
-		hs.wrote(c, size)
+		if hs.scratch.row = keptScratch(key); !found {
+			break
+		}
+		hs.deleteEntry(c, m, key)
 		c.Steps(8)
 	}
-	return c.Return1(lua.Int(n))
+	return n
 }

@@ -21,6 +21,7 @@ func arithmetic() []lua.Function {
 		{Name: "murmur64a", Fn: func(c *lua.Call) int { return return64(c, murmur.Sum64A(checkHashed(c), check64(c, 2))) }},
 		{Name: "xxh3", Fn: func(c *lua.Call) int { return return64(c, xxh3.HashSeed(checkHashed(c), check64(c, 2))) }},
 		{Name: "number", Fn: number},
+		{Name: "numbers", Fn: numbers},
 		{Name: "add64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)+check64(c, 3)) }},
 		{Name: "mul64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)*check64(c, 3)) }},
 		{Name: "xor64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)^check64(c, 3)) }},
@@ -35,6 +36,34 @@ func number(c *lua.Call) int {
 	b := checkHashed(c)
 	x, ok := c.ToNumber(c.Arg(1))
 	return c.Return1(strictNumber(b, x, ok))
+}
+
+// numbers is module.numbers(s, separator).
+func numbers(c *lua.Call) int {
+	const shortText = 64
+	text, separator := checkHashed(c), c.CheckBytes(2)
+	if len(separator) != 1 {
+		c.ArgError(2, "the separator must be one byte")
+	}
+	list := c.NewTable(min(bytes.Count(text, separator)+1, listRoom), 0)
+	c.Push(lua.TableValue(list)) // it counts as live memory
+	for i, more := 1, true; more; i++ {
+		var part []byte
+		part, text, more = bytes.Cut(text, separator)
+		x, ok := 0.0, false
+		if len(part) <= shortText {
+			x, ok = lua.ParseNumber(part)
+		} else {
+			x, ok = c.ToNumber(c.NewString(part))
+		}
+		v := strictNumber(part, x, ok)
+		if v.IsNil() {
+			return c.Return1(v)
+		}
+		list.SetInt(c.State(), i, v)
+		c.Steps(1)
+	}
+	return 1
 }
 
 // strictNumber returns x, which tonumber has made of b, unless it is NaN or tonumber has skipped a part of b.

@@ -1,14 +1,16 @@
 package module
 
-// How the debugger shows a module's values, buffers, maps and arrays.
+// How the debugger shows a module's values, buffers, maps, tables and arrays.
 
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/datatype/vectors"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -36,6 +38,16 @@ func (w Printer) Print(v lua.Value) bool {
 		if m := w.peek(h.value); m != nil {
 			w.mapEntries(m.Map(h.id))
 		}
+	case *tableHandle:
+		if m := w.peek(h.value); m != nil {
+			w.rows(m.Map(h.id), 0)
+		}
+	case *indexHandle:
+		if m := w.peek(h.value); m != nil {
+			w.rows(m.Map(h.id), h.number)
+		}
+	case *Slice:
+		w.Text(fmt.Sprintf("<slice of %d rows>", h.rows))
 	case *vectorsHandle:
 		if m := w.peek(h.value); m != nil {
 			w.vectors(vectors.Set{Entries: m.Map(reserved.Map), Number: h.number})
@@ -93,15 +105,21 @@ func (w Printer) moduleValue(t *Type, m *engine.ModuleValue) {
 		}
 	}
 	for id, x := range m.Maps() {
-		switch id {
-		case 0:
+		switch table := slices.IndexFunc(t.tables, func(t *tableType) bool { return t.id == id }); {
+		case table >= 0:
+			w.Text("; " + t.tables[table].name + ": ")
+			w.rows(x, 0)
+		case id.IsTable():
+			w.Text("; an undeclared table: ")
+			w.rows(x, 0)
+		case id == 0:
 			w.Text("; terms:")
 			m.Terms(func(term []byte) bool {
 				w.Text(" ")
 				w.clipped(term)
 				return w.hasRoom()
 			})
-		case reserved.Map:
+		case id == reserved.Map:
 			w.reserved(m)
 		default:
 			w.Text(fmt.Sprintf("; map %d: ", id))
@@ -150,6 +168,42 @@ func (w Printer) mapEntries(x engine.ModuleMap) {
 		return w.hasRoom()
 	})
 	w.Text("}")
+}
+
+func (w Printer) rows(x engine.ModuleMap, index int) {
+	w.Text(fmt.Sprintf("%d rows {", x.Len()))
+	separator := ""
+	x.WalkIndex(index, 0, false, true, func(key, row []byte) bool {
+		r := table.Read(key, row)
+		for column := range r.Columns() {
+			w.Text(separator)
+			w.cell(r.Type(column), r.Cell(column))
+			separator = ", "
+		}
+		separator = "; "
+		return w.hasRoom()
+	})
+	w.Text("}")
+}
+
+func (w Printer) cell(typ table.Type, c table.Cell) {
+	switch typ {
+	case table.String:
+		w.clipped(c.Bytes)
+	case table.Number:
+		w.Number(lua.Number(math.Float64frombits(c.Bits)))
+	case table.Numbers:
+		w.Text("{")
+		for list, separator := c.Bytes, ""; len(list) > 0 && w.hasRoom(); separator = " " {
+			var f float64
+			f, list = table.CutNumber(list)
+			w.Text(separator)
+			w.Number(lua.Number(f))
+		}
+		w.Text("}")
+	default:
+		w.Text(fmt.Sprint(int64(c.Bits)))
+	}
 }
 
 func (w Printer) array(a *arrayHandle, b []byte) {

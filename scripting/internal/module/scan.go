@@ -59,7 +59,7 @@ func (hs *API) mapScan(c *lua.Call) int {
 		hs.cursors.remember(cursorID{id.value, next}, key)
 		return false
 	})
-	keys, values := hs.collect(c, m, rank, min(count, x.Len()-rank), false, true)
+	keys, values := hs.collect(c, m, span{rank: rank, n: min(count, x.Len()-rank)})
 	return c.Return1(lua.Int(next)) + c.Return2(keys, values)
 }
 

@@ -22,7 +22,7 @@ func (hs *API) setTerms(c *lua.Call) int {
 	h, size := checkValue(c), 0
 	var terms [][]byte
 	eachInList(c, c.CheckTable(2), "the terms", func(v lua.Value) {
-		if !v.IsString() || len(v.Bytes()) > engine.MaxMapKey {
+		if !v.IsString() || len(v.Bytes()) > engine.MaxShortMapKey {
 			c.ArgError(2, "a term must be a string of at most 64 KB")
 		}
 		terms, size = append(terms, v.Bytes()), size+2*len(v.Bytes())+termOverhead
@@ -49,7 +49,8 @@ func eachInList(c *lua.Call, t *lua.Table, what string, f func(v lua.Value)) {
 
 // terms is value:terms().
 func (hs *API) terms(c *lua.Call) int {
-	keys, _ := hs.collect(c, &mapHandle{checkValue(c), 0}, 0, maxTerms, false, false)
+	m := &mapHandle{checkValue(c), 0}
+	keys, _ := hs.collect(c, m, span{n: min(hs.liveMap(c, m).Len(), maxTerms)})
 	return c.Return1(keys)
 }
 

@@ -3,7 +3,7 @@ package module
 // module.key and module.unkey: tuples as strings whose bytes sort as the tuples do. Modules store these strings, so the
 // encoding never changes. Each element is a tag and its bytes:
 //
-//	0x10  a number: its 8 bytes, big-endian, with the sign bit flipped, or all bits if it is negative
+//	0x10  a number: its 8 bytes, big-endian, with the sign bit flipped, or all bits if it is negative. -0 is encoded as 0
 //	0x20  a 64-bit integer: 8 bytes, big-endian, with the sign bit flipped
 //	0x30  a string, with 0xff after each zero byte, then a zero byte
 
@@ -13,6 +13,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -39,19 +40,16 @@ func encodeTuple(c *lua.Call) int {
 			b = appendTupleNumber(b, v.Number())
 		case v.IsInt64():
 			b = binary.BigEndian.AppendUint64(append(b, tupleInt64), uint64(v.Int64())^signBit)
-		case v.IsString() && len(v.Bytes()) <= engine.MaxMapKey:
-			b = append(b, tupleString)
-			for _, char := range v.Bytes() {
-				if b = append(b, char); char == 0 {
-					b = append(b, 0xff)
-				}
+		case v.IsString():
+			if !c.State().Room(len(b) + len(v.Bytes())) {
+				c.State().Stop(lua.ErrMemory)
 			}
-			b = append(b, 0)
+			b = append(table.AppendEscaped(append(b, tupleString), v.Bytes()), 0)
 		default:
-			c.ArgError(i, "a key consists of numbers other than NaN, 64-bit integers and strings of at most 64 KB")
+			c.ArgError(i, "a key consists of numbers other than NaN, 64-bit integers and strings")
 		}
 		if len(b) > engine.MaxMapKey {
-			c.ArgError(i, "a key has at most 64 KB")
+			c.ArgError(i, "a key has at most 512 MB")
 		}
 	}
 	c.Steps(len(b) / 16)
@@ -61,11 +59,7 @@ func encodeTuple(c *lua.Call) int {
 }
 
 func appendTupleNumber(b []byte, f float64) []byte {
-	bits := math.Float64bits(f) | signBit
-	if f < 0 {
-		bits = ^math.Float64bits(f)
-	}
-	return binary.BigEndian.AppendUint64(append(b, tupleNumber), bits)
+	return table.AppendSortedNumber(append(b, tupleNumber), f)
 }
 
 // decodeTuple is module.unkey(key).
@@ -79,13 +73,7 @@ func decodeTuple(c *lua.Call) (n int) {
 		tag := b[0]
 		switch b = b[1:]; {
 		case tag == tupleNumber && len(b) >= 8:
-			bits := binary.BigEndian.Uint64(b)
-			if bits&signBit == 0 {
-				bits = ^bits
-			} else {
-				bits &^= signBit
-			}
-			c.Push(lua.Number(math.Float64frombits(bits)))
+			c.Push(lua.Number(math.Float64frombits(table.Number.FromKey(b).Bits)))
 			b = b[8:]
 		case tag == tupleInt64 && len(b) >= 8:
 			c.Push(c.State().NewInt64(int64(binary.BigEndian.Uint64(b) ^ signBit)))

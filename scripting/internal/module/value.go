@@ -36,6 +36,8 @@ type valueHandle struct {
 	fields   lua.Fields
 
 	buffers, maps, vectors []lua.Value             // handles by id, of the low ones
+	tables, slices         []lua.Value             // handles by position
+	sliced                 int                     // slices in use
 	complete               map[byte]*vectors.Index // by set, for links in rdb.save
 }
 
@@ -65,9 +67,14 @@ func (hs *API) Open() {
 	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
 	hs.vectors = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.vectorMethods())}
 	s.SetField(hs.vectors.meta, "__index", lua.TableValue(hs.vectors.methods))
+	hs.table = class{luaarg.Natives(s, []lua.Function{{Name: "__index", Fn: hs.tableField}}), luaarg.Natives(s, hs.tableMethods())}
+	hs.index = class{luaarg.Natives(s, nil), luaarg.Natives(s, hs.indexMethods())}
+	s.SetField(hs.index.meta, "__index", lua.TableValue(hs.index.methods))
+	hs.slice = class{luaarg.Natives(s, []lua.Function{{Name: "__len", Fn: hs.sliceLen}, {Name: "__index", Fn: hs.sliceField}}),
+		luaarg.Natives(s, hs.sliceMethods())}
 	hs.openArrays()
 	hs.setMethodShortcuts()
-	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries, hs.vectors} {
+	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries, hs.vectors, hs.table, hs.index, hs.slice} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
 		s.Protect(k.methods)
@@ -82,7 +89,7 @@ func (hs *API) newValueHandle(f *Frame) *valueHandle {
 	}
 	h := f.values[f.opened]
 	f.opened++
-	h.frame, h.complete = f, nil
+	h.frame, h.complete, h.sliced = f, nil, 0
 	return h
 }
 
@@ -161,6 +168,7 @@ func (hs *API) upgrade(c *lua.Call, h *valueHandle) {
 		hs.host.Abort(command.Error(hs.host.ThrownText(c.Pushed(1 - n))))
 	}
 	c.Pop(n)
+	hs.conformRows(c, h)
 	hs.mutable(c, h).SetVersion(t.Version)
 	h.writable = writable
 }
@@ -191,7 +199,7 @@ func (hs *API) createValue(c *lua.Call, t *Type) int {
 // live returns the value of a handle for reading, or raises an error.
 func (hs *API) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 	if h.frame == nil || h.frame != hs.run.Frames.Top {
-		c.Errorf("the handle has expired: it is valid only in the call that opened it")
+		c.Errorf(textExpired)
 	}
 	if h.stamp != hs.stamp() && h.key != nil {
 		if err := h.m.Refresh(h.typ.Name); err != nil {

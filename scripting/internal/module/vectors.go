@@ -24,7 +24,7 @@ type vectorsHandle struct {
 }
 
 const (
-	maxVectorID  = engine.MaxMapKey - reserved.VectorPrefix
+	maxVectorID  = engine.MaxShortMapKey - reserved.VectorPrefix
 	searchEffort = 100
 	resultBytes  = 64 // what a search holds for each result
 )

@@ -12,6 +12,7 @@
 ---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
 ---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
 ---@field block fun(seconds: number, options?: redis.BlockOptions) runs the command again when one of its keys changes; 0: no timeout
+---@field woken fun(): boolean whether the command has blocked before, and now runs again
 ---@field counter fun(description: redis.Counter): (fun(n?: integer)) declares a counter for INFO, and returns a function that adds to it
 ---@field db fun(): integer the number of the caller's database
 ---@field user fun(): string the name of the caller's ACL user
@@ -29,6 +30,7 @@
 ---@field rows fun(column: redis.Array, ...: redis.Array): userdata a reply with a row for each element; for one array, a flat list
 ---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
 ---@field number fun(s: string): number? tonumber, but nil for NaN and for text with spaces or zero bytes
+---@field numbers fun(s: string, separator: string): number[]? module.number for each part of a text, or nil if it refuses one
 ---@field murmur2 fun(s: string, seed: integer): integer
 ---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
 ---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
@@ -66,9 +68,36 @@
 ---@field name string what TYPE replies
 ---@field version? integer of the layout
 ---@field fields? string[] names, each with an optional type: 'count', 'label:string', 'id:int64'
+---@field tables? table<string, redis.TableDescription> each is a field of the values
 ---@field upgrade? fun(value: redis.Value, from: integer) converts a value of an older version
 ---@field wake? fun(value: redis.Value, now: integer, key: string) runs once when the deadline of a value has come
 ---@field rdb? redis.RDB
+
+---@class redis.TableDescription
+---@field columns string[] such as 'member:string'. The types are string, number, integer, int64 and numbers
+---@field key string the column that identifies a row
+---@field indexes? table<string, string[]> the columns by which each index sorts; '-score' descends
+
+---@class redis.Table
+---@field set fun(self: redis.Table, ...: any): boolean takes all columns, and returns whether the key is new
+---@field get fun(self: redis.Table, key: any): ... the other columns, or nil
+---@field delete fun(self: redis.Table, key: any): boolean whether the row existed
+---@field count fun(self: redis.Table): integer
+---@field keys fun(self: redis.Table): any[]
+---@field scan fun(self: redis.Table, cursor: integer, count?: integer): integer, any[] the next cursor or 0, and keys
+---@field [string] redis.Index
+
+---@class redis.Index
+---@field rank fun(self: redis.Index, key: any): integer? the rank of a row, from 1
+---@field at fun(self: redis.Index, rank: integer): ... all columns of the row at a rank, or nil; -1 is the last
+---@field first fun(self: redis.Index, ...: any): integer the rank of the first row that does not sort before these leading columns
+---@field last fun(self: redis.Index, ...: any): integer the rank of the last row that does not sort after them
+---@field slice fun(self: redis.Index, first: integer, last: integer, reverse?: boolean, ...: string): redis.Slice of the named columns
+---@field delete fun(self: redis.Index, first: integer, last: integer): integer removes the rows between two ranks
+
+---@class redis.Slice
+---@field flat fun(self: redis.Slice): redis.Slice makes it one list of all cells
+---@field list fun(self: redis.Slice): any[] its reply as Lua values
 
 ---@class redis.RDB
 ---@field version? integer

@@ -9,6 +9,8 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/engine/table"
 )
 
 // module changes one value several times, with a savepoint or a transfer in between.
@@ -51,7 +53,11 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 		m.SetDeadline(w.rng.Int64N(3) * 1000)
 		m.Map(reserved.Map).Set(reserved.AppendVectorKey(nil, 1, w.text()), w.text())
 	}
-	x, model := m.Map(1+w.rng.Uint32N(2)), map[string]string{}
+	if w.rng.IntN(2) == 0 && w.KS.RequireFormat(storeformat.V13) == nil {
+		w.changeTable(m.Map(engine.FirstTable + 1))
+		return
+	}
+	x, model := m.Map(engine.MapID(1+w.rng.IntN(2))), map[string]string{}
 	x.Walk(x.Len()-1, true, func(k, v []byte) bool {
 		model[string(k)] = string(v)
 		return true
@@ -79,6 +85,35 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 		v, _ := x.Get([]byte(k))
 		if got, found := x.Rank([]byte(k)); !found || got != rank || string(v) != model[k] || x.Len() != len(model) {
 			w.Fault("a map differs from its model")
+		}
+	}
+}
+
+// changeTable changes rows with a key, a number and a text, and compares two indexes with a sort.
+func (w *Workload) changeTable(x engine.ModuleMap) {
+	schema := table.NewSchema([]table.Type{table.String, table.Integer, table.String}, 0, [][]byte{{1 + table.Descending}, {2}})
+	for range w.rng.IntN(12) {
+		key := []byte{byte(w.rng.IntN(24))}
+		if w.rng.IntN(4) == 0 {
+			x.Delete(key)
+			continue
+		}
+		row := table.Integer.Append(slices.Clip(schema), table.Cell{Bits: w.rng.Uint64N(5)})
+		x.Set(key, table.String.Append(row, table.Cell{Bytes: bytes.Repeat(w.text(), w.rng.IntN(12))}))
+	}
+	for index := range 2 {
+		var last []byte
+		n := 0
+		x.WalkIndex(index, 0, false, true, func(key, row []byte) bool {
+			position, _ := table.AppendPosition(nil, index, key, row)
+			if rank, found := x.IndexRank(index, position); !found || rank != n || bytes.Compare(last, position) >= 0 {
+				w.Fault("an index of a table is out of order")
+			}
+			last, n = position, n+1
+			return true
+		})
+		if n != x.Len() {
+			w.Fault("an index lacks rows of its table")
 		}
 	}
 }
