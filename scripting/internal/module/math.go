@@ -8,6 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/murmur"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
@@ -38,9 +39,8 @@ func number(c *lua.Call) int {
 	return c.Return1(strictNumber(b, x, ok))
 }
 
-// numbers is module.numbers(s, separator).
+// numbers is module.numbers(s, separator). It reads each part as an argument of the type number.
 func numbers(c *lua.Call) int {
-	const shortText = 64
 	text, separator := checkHashed(c), c.CheckBytes(2)
 	if len(separator) != 1 {
 		c.ArgError(2, "the separator must be one byte")
@@ -50,17 +50,11 @@ func numbers(c *lua.Call) int {
 	for i, more := 1, true; more; i++ {
 		var part []byte
 		part, text, more = bytes.Cut(text, separator)
-		x, ok := 0.0, false
-		if len(part) <= shortText {
-			x, ok = lua.ParseNumber(part)
-		} else {
-			x, ok = c.ToNumber(c.NewString(part))
+		x, ok := command.ParseFloat(part)
+		if !ok {
+			return c.Return1(lua.Nil)
 		}
-		v := strictNumber(part, x, ok)
-		if v.IsNil() {
-			return c.Return1(v)
-		}
-		list.SetInt(c.State(), i, v)
+		list.SetInt(c.State(), i, lua.Number(x))
 		c.Steps(1)
 	}
 	return 1

@@ -30,7 +30,7 @@
 ---@field rows fun(column: redis.Array, ...: redis.Array): userdata a reply with a row for each element; for one array, a flat list
 ---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
 ---@field number fun(s: string): number? tonumber, but nil for NaN and for text with spaces or zero bytes
----@field numbers fun(s: string, separator: string): number[]? module.number for each part of a text, or nil if it refuses one
+---@field numbers fun(s: string, separator: string): number[]? the numbers between separators, or nil if a part is none
 ---@field murmur2 fun(s: string, seed: integer): integer
 ---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
 ---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
