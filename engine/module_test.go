@@ -1,9 +1,12 @@
 package engine_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/table"
 )
 
 var chunked = engine.ModuleType{Name: "chunked", Version: 1, PageSize: 512}
@@ -43,5 +46,24 @@ func TestModuleChangesCostTheirSize(t *testing.T) {
 		if n := r.editModule(change); n > 600 {
 			t.Errorf("%s wrote %d bytes", name, n)
 		}
+	}
+}
+
+func TestChangeOfATableIsOneRow(t *testing.T) {
+	r := newReplicated(t)
+	schema := table.NewSchema([]table.Type{table.String, table.Integer}, 0, [][]byte{{1}, {1 + table.Descending}})
+	set := func(m *engine.ModuleValue, key int, n uint64) {
+		m.Map(engine.FirstTable).Set(fmt.Append(nil, key), table.Integer.Append(slices.Clip(schema), table.Cell{Bits: n}))
+	}
+	r.editModule(func(m *engine.ModuleValue) {
+		for i := range 1000 {
+			set(m, i, 1)
+		}
+	})
+	if n := r.stored.Len(); n != 1004 {
+		t.Errorf("%d rows, want the format, the state, the key, its type and one for each row of the table", n)
+	}
+	if n := r.editModule(func(m *engine.ModuleValue) { set(m, 7, 2) }); n > 80 {
+		t.Errorf("a change wrote %d bytes", n)
 	}
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/storeformat"
+	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/tests/testutil/inprocess"
 )
@@ -82,4 +85,24 @@ func FuzzRestore(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+// TestRestoreNeedsTheFormatOfItsValue: a member of an older release could not read a table, or a long key of a map.
+func TestRestoreNeedsTheFormatOfItsValue(t *testing.T) {
+	row := table.NewSchema([]table.Type{table.String}, 0, nil)
+	for id, keyBytes := range map[engine.MapID]int{engine.FirstTable: 1, 1: engine.MaxShortMapKey + 1} {
+		m := engine.NewModuleValue(engine.ModuleType{Name: "test", PageSize: 64})
+		m.Map(id).Set(make([]byte, keyBytes), row)
+		source, target := inprocess.New(func(what string) { t.Error(what) }), inprocess.New(func(what string) { t.Error(what) })
+		source.KS.Begin(true)
+		source.KS.DB(0).SetModule([]byte("k"), m)
+		source.KS.End()
+		payload := run(t, source.NewClient(), "DUMP", "k").Text
+		for format, want := range []string{"ERR this needs store format 13", "OK"} {
+			target.KS.MaxFormat = storeformat.V12 + byte(format)
+			if got := run(t, target.NewClient(), "RESTORE", "k", "0", payload).Text; !strings.HasPrefix(got, want) {
+				t.Errorf("map %d, format %d: got %q, want %q", id, target.KS.MaxFormat, got, want)
+			}
+		}
+	}
 }

@@ -61,6 +61,16 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
+// tables needs store format 13.
+const tables = `#!lua name=tables
+	local module = redis.register_module{}
+	local T = module.type{name = 'tables', tables = {t = {columns = {'n:integer'}, key = 'n', indexes = {x = {'n'}}}}}
+	module.command{syntax = 'FILL key', callback = function(key)
+		local t = (T.open(key) or T.create(key)).t
+		for _ = 1, 500 do t:set(t:count() + 1) end
+		return t.x:rank(t:count())
+	end}`
+
 func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	installed := filepath.Join(t.TempDir(), "evald")
 	check(t, os.Symlink(old, installed))
@@ -107,7 +117,14 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
 		upgraded[cluster.Addrs[i]] = true
+		if len(upgraded) == len(cluster.Addrs) {
+			cluster.DialLeader(t).Await("tables", "FUNCTION LOAD", tables)
+			cluster.DialLeader(t).Want("500", "FILL table")
+		}
 		rotate()
+		if leader := cluster.Addrs[cluster.Leader(t)]; upgraded[leader] && len(upgraded) < len(cluster.Addrs) {
+			cluster.DialLeader(t).Want("ERR this needs store format 13...", "FUNCTION LOAD", tables)
+		}
 	}
 	stop()
 	running.Wait()
@@ -117,6 +134,7 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		cluster.Start(t, i)
 	}
 	cluster.AwaitWhole(t)
+	cluster.DialLeader(t).Want("1000", "FILL table")
 	for i := range writers {
 		writers[i].verify(t, cluster.Addrs[cluster.Leader(t)])
 		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].Acknowledged())

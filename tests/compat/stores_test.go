@@ -180,7 +180,7 @@ func keyspaceReads(c *proctest.Conn) []string {
 			"MBbloom--": "BF.MEXISTS %s a b c z", "MBbloomCF": "CF.MEXISTS %s a b c z", "CMSk-TYPE": "CMS.QUERY %s a b z",
 			"TopK-TYPE": "TOPK.LIST %s WITHCOUNT", "TDIS-TYPE": "TDIGEST.QUANTILE %s 0 0.5 1", "TSDB-TYPE": "TS.RANGE %s - + LATEST",
 			"array": "ARSCAN %s 0 18446744073709551614 LIMIT 9", "vectorset": "VSIM %s VALUES 2 0 1 COUNT 3", "alarm": "ALARM.GET %s",
-			"reroaring": "R.STAT %s", "roaring64": "R64.GETINTARRAY %s",
+			"reroaring": "R.STAT %s", "roaring64": "R64.GETINTARRAY %s", "ranks": "RANKS.GET %s",
 		}[c.Do("TYPE "+key.Text).Text]
 		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
 	}
