@@ -14,6 +14,14 @@ type Record interface {
 	Field(name Value) (Value, bool)
 }
 
+// MutableRecord is Record for __newindex too. SetField may move the bytes of any handle.
+type MutableRecord interface {
+	SetField(name, v Value) bool
+}
+
+// Affords reports whether a Record can create an int64, or a string of n bytes, without an error or a yield.
+func (s *State) Affords(n int) bool { return n <= pieceSize && stringSize(n) <= s.bytes }
+
 // Sequence is Record for whole numbers as keys, and for __newindex too.
 type Sequence interface {
 	Element(i int) (Value, bool)
@@ -46,6 +54,7 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	s.ids++
 	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
+	u.mutable, _ = host.(MutableRecord)
 	if structure, ok := host.(Structure); ok {
 		u.fields = structure.Fields()
 		u.fields.host = structure
@@ -99,6 +108,10 @@ func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
 	}
 	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
 		ok = u.fields != nil && t.s.setField(u.fields, at(k, operandB(i)).string(), x)
+		if !ok && u.mutable != nil && u.mutable.SetField(*at(k, operandB(i)), x) {
+			t.s.closeViews()
+			return
+		}
 	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
 		ok = t.s.setElement(u, int(f), x)
 	}

@@ -30,8 +30,11 @@ const (
 // NewInt64 returns n as a value of the type int64, charged to the byte budget.
 func (s *State) NewInt64(n int64) Value {
 	s.charge(int64(boxedSize))
-	b := (*boxed)(unsafe.Pointer(unsafe.SliceData(s.shortRoom(boxedSize))))
-	b.kind, b.n = tagInt64, n
+	b := s.reuse.int64()
+	if b == nil {
+		b = (*boxed)(unsafe.Pointer(unsafe.SliceData(s.shortRoom(boxedSize))))
+	}
+	*b = boxed{header{kind: tagInt64}, n}
 	return Value{unsafe.Pointer(b), tagInt64}
 }
 

@@ -45,7 +45,7 @@ type reuse struct {
 	arrays   slicePool[Value]
 	nodes    slicePool[node]
 	captures slicePool[*upvalue]
-	text     []byte // strings are cut from it; its length is what the run has taken
+	text     []byte // strings and int64 values are cut from it; its length is what the run has taken
 }
 
 // ReuseMemory lets later runs reuse the memory of all values that are created from now until the next run ends. Unless that run
@@ -253,4 +253,14 @@ func (r *reuse) string(n int) *String {
 	str := (*String)(unsafe.Pointer(&r.text[at]))
 	*str = String{header: header{kind: tagString}, temporary: true, size: n}
 	return str
+}
+
+// int64 returns an int64 with any contents, or nil if there is no room.
+func (r *reuse) int64() *boxed {
+	at := len(r.text)
+	if !r.on || at+boxedSize > cap(r.text) {
+		return nil
+	}
+	r.text = r.text[:at+boxedSize]
+	return (*boxed)(unsafe.Pointer(&r.text[at]))
 }

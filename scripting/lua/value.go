@@ -318,7 +318,8 @@ type userdata struct {
 	methods  *Table
 	view     jit.View
 	fields   *Fields // of a Structure
-	record   Record  // host, if it is one; likewise the next three
+	record   Record  // host, if it is one; likewise the next four
+	mutable  MutableRecord
 	memory   Memory
 	sequence Sequence
 	viewer   viewer

@@ -4,6 +4,7 @@ package module
 // entry of the map stringFields instead, under the byte i.
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -51,7 +52,7 @@ func (t *Type) declareFields(s *lua.State, d luaarg.Declaration) {
 
 // fieldOffset returns where the field that argument 2 names lies in buffer 0.
 func (h *valueHandle) fieldOffset(c *lua.Call) int {
-	i := slices.Index(h.typ.fields, c.CheckString(2))
+	i := h.typ.fieldNamed(c.CheckBytes(2))
 	if i < 0 {
 		c.Errorf("type %s has no field '%s'", h.typ.Name, c.CheckString(2))
 	}
@@ -90,6 +91,76 @@ func (h *valueHandle) PokeField(at int) []byte {
 	}
 	h.wroteQuickly()
 	return h.m.Edit(0, at, at+fieldBytes)
+}
+
+// shortField is the length up to which the VM reads and writes a string field without a native, which would draw steps for it.
+const shortField = 4*bytesPerStep - 1
+
+// fieldNamed returns the index of a field, or -1.
+func (t *Type) fieldNamed(name []byte) int {
+	for i, field := range t.fields {
+		if len(field) == len(name) && field == string(name) {
+			return i
+		}
+	}
+	return -1
+}
+
+// Field implements lua.Record for the fields that are no numbers.
+func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
+	if !h.current() {
+		return lua.Nil, false
+	}
+	switch i, s := h.typ.fieldNamed(name.Bytes()), h.vm.state; {
+	case i < 0:
+	case h.typ.fieldTypes[i] == int64Field && s.Affords(fieldBytes):
+		return s.NewInt64(int64(fieldBits(h.m.Buffer(0), i*fieldBytes))), true
+	case h.typ.fieldTypes[i] == stringField:
+		if text, _ := h.m.Map(stringFields).Get([]byte{byte(i)}); len(text) <= shortField && s.Affords(len(text)) {
+			return s.NewString(text), true
+		}
+	}
+	return lua.Nil, false
+}
+
+// SetField implements lua.MutableRecord for the same fields. It declines where setField would check a limit.
+func (h *valueHandle) SetField(name, v lua.Value) bool {
+	if !h.writable || !h.current() || h.frame.unsettled >= settleAfter {
+		return false
+	}
+	switch i := h.typ.fieldNamed(name.Bytes()); {
+	case i < 0:
+	case h.typ.fieldTypes[i] == int64Field:
+		if n, ok := v.ToInt64(); ok {
+			h.wroteQuickly()
+			h.setBits(i*fieldBytes, uint64(n))
+			return true
+		}
+	case h.typ.fieldTypes[i] == stringField && v.IsString() && len(v.Bytes()) <= shortField:
+		return h.setShortText([]byte{byte(i)}, v.Bytes())
+	}
+	return false
+}
+
+// setShortText is setEntry for a string field, unless the call's growth needs a check.
+func (h *valueHandle) setShortText(key, text []byte) bool {
+	f, x := h.frame, h.m.Map(stringFields)
+	old, found := x.Get(key)
+	grown := f.grown + int64(len(text)-len(old))
+	if !found {
+		grown += int64(len(key) + entryOverhead)
+	}
+	if limit := *h.vm.run.MaxMemory; grown > settleAfter || limit > 0 && grown > limit {
+		return false
+	}
+	h.wroteQuickly()
+	if !found || len(old) != len(text) {
+		x.Set(key, text)
+	} else if !bytes.Equal(old, text) {
+		x.Overwrite(key, text)
+	}
+	f.grown, f.unsettled = grown, f.unsettled+len(text)
+	return true
 }
 
 // wroteQuickly accounts for a small change that the VM has made without a native.
@@ -146,11 +217,16 @@ func (hs *API) setField(c *lua.Call) int {
 	default:
 		c.Errorf("field '%s' takes a number, not %s", c.CheckString(2), v.TypeName())
 	}
-	m := hs.mutable(c, h)
-	if len(m.Buffer(0)) < at+fieldBytes {
-		m.Resize(0, len(h.typ.fields)*fieldBytes)
-	}
-	binary.LittleEndian.PutUint64(m.Edit(0, at, at+fieldBytes)[at:], bits)
+	hs.mutable(c, h)
+	h.setBits(at, bits)
 	hs.wrote(c, fieldBytes)
 	return 0
+}
+
+// setBits writes the field at that offset of a mutable value.
+func (h *valueHandle) setBits(at int, bits uint64) {
+	if len(h.m.Buffer(0)) < at+fieldBytes {
+		h.m.Resize(0, len(h.typ.fields)*fieldBytes)
+	}
+	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], bits)
 }
