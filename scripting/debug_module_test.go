@@ -34,3 +34,15 @@ func TestDebuggerShowsValues(t *testing.T) {
 		t.Error(show(v))
 	}
 }
+
+func TestDebuggerShowsOptions(t *testing.T) {
+	w := newWorld(t)
+	w.deployModule(`module.command{syntax = 'T.SET', options = {'[NX|XX] [EX seconds:integer] [AS name]'},
+		callback = function(o) show(o) end}`)
+	out := (&session{}).writer()
+	w.r.state.Register("", []lua.Function{{Name: "show", Fn: func(c *lua.Call) int { out.value(c.Arg(1), 0); return 0 }}})
+	w.do("T.SET", "AS", "a", "XX")
+	if got, want := out.String(), `options{xx=true; name="a"}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

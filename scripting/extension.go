@@ -135,11 +135,26 @@ func (ms *modules) register(c *lua.Call) int {
 	return c.Return1(api)
 }
 
+// readCommand reads the argument of module.command.
+func readCommand(c *lua.Call, loading bool) (luaarg.Declaration, declaredCommand) {
+	d := luaarg.Declare(c, loading, "module.command", c.Arg(1),
+		"syntax", "options", "callback", "summary", "flags", "categories", "errors", "merge")
+	cmd := declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"), Flags: d.Names("flags"),
+		Categories: d.Names("categories"), Merges: !d.Get("merge", lua.KindFunction).IsNil()}
+	if groups := d.Get("options", lua.KindTable).Table(); groups != nil {
+		luaarg.Each(groups, func(_, _ lua.Value) {
+			group := groups.GetInt(len(cmd.Options) + 1)
+			d.Require(group.IsString(), "options must be a list of strings")
+			cmd.Options = append(cmd.Options, group.Str())
+		})
+	}
+	return d, cmd
+}
+
 // declareCommand is module.command.
 func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
-	d := luaarg.Declare(c, ms.loading == lib, "module.command", c.Arg(1),
-		"syntax", "callback", "summary", "flags", "categories", "errors", "merge")
-	cmd, err := ms.newCommand(lib, d.Text("syntax"), d.Text("summary"), d.Names("flags"), d.Names("categories"))
+	d, declared := readCommand(c, ms.loading == lib)
+	cmd, err := ms.newCommand(lib, declared)
 	if err != nil {
 		d.Require(false, err.Error())
 	}
@@ -149,8 +164,8 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 		cmd.signature.Errors = map[string]string{}
 		luaarg.Each(errors, func(k, v lua.Value) {
 			name := luaarg.PlainText(k)
-			d.Require(v.IsString() && (name == "syntax" || name == "arity" || cmd.signature.Has(name)),
-				"errors."+name+" must be a message for an argument, syntax or arity")
+			d.Require(v.IsString() && (name == "syntax" || name == "arity" || name == "*" || cmd.signature.Has(name)),
+				"errors."+name+" must be a message for an argument, *, syntax or arity")
 			cmd.signature.Errors[name] = oneLine(v.Str())
 		})
 	}
@@ -186,15 +201,15 @@ func (lib *library) addCommand(cmd *customCommand) bool {
 }
 
 // newCommand returns a command without its callback.
-func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categories []string) (*customCommand, error) {
-	sig, err := signature.Parse(syntax)
+func (ms *modules) newCommand(lib *library, d declaredCommand) (*customCommand, error) {
+	sig, err := signature.Parse(d.Syntax, d.Options...)
 	if err != nil {
 		return nil, command.Error("syntax: " + err.Error())
 	}
 	cmd := &customCommand{function: function{name: sig.Name, lib: lib, flags: flagRollback}, signature: sig}
-	cmd.spec = sig.Spec(slices.Contains(flags, "no-writes"))
+	cmd.spec = sig.Spec(slices.Contains(d.Flags, "no-writes"))
 	s := &cmd.spec
-	for _, name := range flags {
+	for _, name := range d.Flags {
 		switch {
 		case name == "fast":
 			s.Flags |= command.Fast
@@ -202,6 +217,8 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 			s.Replication = command.Verbatim
 		case name == "blocking":
 			s.Flags |= command.Blocking
+		case name == "no-repeats":
+			sig.NoRepeats = true
 		case name == "fifo":
 			cmd.fifo = true
 		case flagNames[name] == 0:
@@ -220,8 +237,8 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 	}
 	s.Flags = cmd.flags.ofCall(s.Flags)
 	s.Group, s.Module, s.Since = command.GroupModule, lib.module.Name, "extension"
-	s.Summary = cmp.Or(summary, "A command of a module.")
-	s.Categories = strings.ToLower(strings.Join(append(categories, lib.module.Category), " "))
+	s.Summary = cmp.Or(d.Summary, "A command of a module.")
+	s.Categories = strings.ToLower(strings.Join(append(d.Categories, lib.module.Category), " "))
 	s.Do = func(c *command.Ctx) error { return ms.callReplicated(c, cmd) }
 	s.After = ms.host.account
 	return cmd, nil

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
-	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -34,6 +33,7 @@ type declaredType struct {
 
 type declaredCommand struct {
 	Syntax     string   `json:"syntax"`
+	Options    []string `json:"options,omitempty"`
 	Summary    string   `json:"summary,omitempty"`
 	Flags      []string `json:"flags,omitempty"`
 	Categories []string `json:"categories,omitempty"`
@@ -116,7 +116,7 @@ func (ms *modules) bundle(declared []declaredLibrary, sources map[string]string)
 }
 
 func (ms *modules) bundleCommand(lib *library, d declaredCommand) {
-	cmd, err := ms.newCommand(lib, d.Syntax, d.Summary, d.Flags, d.Categories)
+	cmd, err := ms.newCommand(lib, d)
 	if err != nil {
 		panic("scripting: bundled module " + lib.name + ": " + err.Error())
 	}
@@ -172,9 +172,8 @@ func (ld *loader) watchCommands() map[*library][]declaredCommand {
 	}
 	wrap(ld.loadEnv.GetStr("redis"), "register_module", func(_ *lua.Call, api lua.Value) {
 		wrap(api, "command", func(c *lua.Call, _ lua.Value) {
-			d := luaarg.Declare(c, true, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors", "merge")
-			commands[ld.loading] = append(commands[ld.loading], declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"),
-				Flags: d.Names("flags"), Categories: d.Names("categories"), Merges: !d.Get("merge", lua.KindFunction).IsNil()})
+			_, declared := readCommand(c, true)
+			commands[ld.loading] = append(commands[ld.loading], declared)
 		})
 	})
 	return commands

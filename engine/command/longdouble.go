@@ -22,6 +22,29 @@ func addLongDouble(scratch, a, b []byte) ([]byte, error) {
 	return addBigFloats(a, b)
 }
 
+// AddFloats returns the text of a+b as INCRBYFLOAT computes it, perhaps in scratch. ok is false if a text is not a float, or if the sum is
+// not finite, below least or above most. A nil bound is none.
+func AddFloats(scratch, a, b, least, most []byte) (sum []byte, ok bool) {
+	sum, err := addLongDouble(scratch, a, b)
+	if err != nil || least == nil && most == nil {
+		return sum, err == nil
+	}
+	x, _, _ := parseLongDouble(a)
+	y, _, _ := parseLongDouble(b)
+	x.Add(x, y) // the text is rounded
+	within := func(bound []byte, beyond int) bool {
+		if bound == nil {
+			return true
+		}
+		f, inf, ok := parseLongDouble(bound)
+		if inf {
+			f = new(big.Float).SetInf(bound[0] == '-')
+		}
+		return ok && x.Cmp(f) != beyond
+	}
+	return sum, within(least, -1) && within(most, 1)
+}
+
 // checkLongDouble is parseLongDouble without the number.
 func checkLongDouble(b []byte) (inf, ok bool) {
 	if _, ok = parseFixed(b); !ok {

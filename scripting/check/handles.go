@@ -38,6 +38,7 @@ func (u *unit) handles() {
 	if !isModule {
 		return
 	}
+	h.namedOptions()
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Index:
@@ -105,8 +106,9 @@ func (h handleFinder) checkReadOnly(f *syntax.Function) {
 	report := func(at syntax.Node, what string) {
 		h.report(at.Pos(), "command", what+" writes, and the command has the flag no-writes")
 	}
-	writing := map[string]string{"Value": "delete set_terms wake_at", "Map": "set delete delete_range", "Buffer": "resize write set move",
-		"Array": "fill copy sort add accumulate band bor bxor bandnot", "Vectors": "put remove", "Table": "set delete", "Index": "delete"}
+	writing := map[string]string{"Value": "delete set_terms wake_at expire_at", "Map": "set delete delete_range",
+		"Buffer": "resize write set move", "Array": "fill copy sort add accumulate band bor bxor bandnot", "Vectors": "put remove",
+		"Table": "set delete", "Index": "delete"}
 	syntax.WalkAll(f.Body, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Function:

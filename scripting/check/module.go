@@ -46,29 +46,58 @@ func (u *unit) modules() {
 			}
 		}
 		if declared := commandSyntax(n); declared != nil {
-			f := registered{moreFlags: []string{"fast", "blocking", "fifo", "verbatim"}}
+			f := registered{moreFlags: []string{"fast", "blocking", "fifo", "verbatim", "no-repeats"}}
 			u.readDescription(&f, n.(*syntax.Call).Args[0])
 			u.functions = append(u.functions, f)
 			if slices.Contains(f.flags, "fifo") && !slices.Contains(f.flags, "blocking") {
 				u.report(declared.Pos(), "command", "the flag 'fifo' needs the flag 'blocking'")
 			}
-			u.moduleCommand(declared, f.callback)
+			u.moduleCommand(n.(*syntax.Call).Args[0], f.callback)
 			u.returnedCalls(f.callback)
 		}
 		return true
 	})
 }
 
-func (u *unit) moduleCommand(declared syntax.Expr, callback *syntax.Function) {
-	if text(declared) == "" {
-		return
+// commandSignature parses the argument of module.command. The result is nil unless the syntax and the options are constants.
+func commandSignature(description syntax.Expr) (*signature.Signature, error) {
+	var groups []string
+	if options := tableField(description, "options"); options != nil {
+		list, ok := syntax.Follow(options).(*syntax.Table)
+		if name, named := options.(*syntax.Name); !ok || named && len(name.Var.Reads) > 1 { // it may be extended
+			return nil, nil
+		}
+		for _, f := range list.Fields {
+			groups = append(groups, text(f.Value))
+		}
 	}
-	sig, err := signature.Parse(text(declared))
+	declared := text(tableField(description, "syntax"))
+	if declared == "" || slices.Contains(groups, "") {
+		return nil, nil
+	}
+	return signature.Parse(declared, groups...)
+}
+
+// positionalArguments returns how many arguments a callback gets before its options.
+func positionalArguments(sig *signature.Signature) (n int) {
+	for _, p := range sig.Params[:sig.Positional] {
+		if p.Type != signature.Count {
+			n++
+		}
+	}
+	return n
+}
+
+func (u *unit) moduleCommand(description syntax.Expr, callback *syntax.Function) {
+	declared := tableField(description, "syntax")
+	sig, err := commandSignature(description)
 	if err != nil {
 		u.report(declared.Pos(), "command", "invalid syntax: "+err.Error())
+	}
+	if sig == nil {
 		return
 	}
-	passed := len(slices.DeleteFunc(sig.Params, func(p signature.Param) bool { return p.Type == signature.Count }))
+	passed := positionalArguments(sig) + min(1, len(sig.Options))
 	if callback != nil && len(callback.Params) > passed {
 		u.report(declared.Pos(), "arguments",
 			fmt.Sprintf("the syntax has no argument for the callback's parameter '%s'", callback.Params[passed].Name))

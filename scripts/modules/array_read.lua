@@ -73,7 +73,7 @@ module.command{
   syntax = 'ARSCAN key start end [LIMIT limit:int64]',
   summary = 'Returns the indexes and values in a range of an array, without its gaps.',
   flags = {'no-writes'},
-  errors = {limit = 'ERR value is not an integer or out of range'},
+  errors = {limit = 'ERR value is not an integer or out of range', arity = "ERR wrong number of arguments for 'arscan' command"},
   callback = function(key, from, to, limit)
     local low, high, reverse = parse_range(from, to)
     check(not limit or limit > 0, 'ERR LIMIT must be positive')

@@ -202,7 +202,7 @@ module.command{
   summary = 'Adds items to a Bloom filter, which is created with these options if needed.',
   flags = {'verbatim'},
   errors = {capacity = 'Bad capacity', error = 'Bad error rate', expansion = 'Bad expansion',
-    syntax = 'Unknown argument received'},
+    syntax = 'Unknown argument received', arity = "ERR wrong number of arguments for 'bf.insert' command"},
   callback = function(key, capacity, rate, expansion, nocreate, nonscaling, items)
     check(not capacity or capacity >= 1 and capacity <= MAX_CAPACITY, 'Bad capacity')
     check(not rate or rate > 0 and rate < 1, 'Bad error rate')

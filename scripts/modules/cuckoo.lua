@@ -237,7 +237,8 @@ module.command{
   summary = 'Creates an empty cuckoo filter.',
   flags = {'fast'},
   errors = {capacity = 'Bad capacity', bucketsize = "Couldn't parse BUCKETSIZE",
-    maxiterations = "Couldn't parse MAXITERATIONS", expansion = "Couldn't parse EXPANSION"},
+    maxiterations = "Couldn't parse MAXITERATIONS", expansion = "Couldn't parse EXPANSION",
+    arity = "ERR wrong number of arguments for 'cf.reserve' command"},
   callback = function(key, capacity, slots, swaps, expansion)
     slots = slots or default_slots()
     check(within(swaps or 1, 1, 65535), 'MAXITERATIONS: value must be in the range [1, 65535]')
@@ -268,7 +269,8 @@ module.command{
   syntax = 'CF.INSERT key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
   summary = 'Adds items to a cuckoo filter, which is created if needed.',
   flags = {'verbatim'},
-  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
+  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received',
+    arity = "ERR wrong number of arguments for 'cf.insert' command"},
   callback = inserter(false),
 }
 
@@ -276,7 +278,8 @@ module.command{
   syntax = 'CF.INSERTNX key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
   summary = 'Adds the items that a cuckoo filter does not contain.',
   flags = {'verbatim'},
-  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
+  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received',
+    arity = "ERR wrong number of arguments for 'cf.insertnx' command"},
   callback = inserter(true),
 }
 

@@ -226,7 +226,7 @@ module.command{
   syntax = 'TDIGEST.CREATE key [COMPRESSION compression:integer]',
   summary = 'Creates an empty t-digest.',
   flags = {'fast'},
-  errors = {compression = BAD_COMPRESSION, syntax = BAD_KEYWORD},
+  errors = {compression = BAD_COMPRESSION, syntax = BAD_KEYWORD, arity = "ERR wrong number of arguments for 'tdigest.create' command"},
   callback = function(key, compression)
     check(not Digest.open(key), ERR .. 'key already exists')
     configure(Digest.create(key), compression or 100)
@@ -280,7 +280,8 @@ module.command{
 module.command{
   syntax = 'TDIGEST.MERGE destination:key numkeys:count source:readkey... [COMPRESSION compression:integer] [OVERRIDE]',
   summary = 'Merges t-digests into one.',
-  errors = {numkeys = ERR .. 'numkeys needs to be a positive integer', compression = BAD_COMPRESSION, syntax = BAD_KEYWORD},
+  errors = {numkeys = ERR .. 'numkeys needs to be a positive integer', compression = BAD_COMPRESSION, syntax = BAD_KEYWORD,
+    arity = "ERR wrong number of arguments for 'tdigest.merge' command"},
   callback = function(key, sources, compression, override)
     local old = Digest.open(key)
     if old and not override then

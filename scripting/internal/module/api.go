@@ -84,6 +84,7 @@ type API struct {
 	value, buffer, entries, array, vectors class
 	table, index, slice                    class
 	scratch                                rowScratch
+	options                                class
 	cursors                                cursors
 	work                                   *workspace
 	memos                                  memos

@@ -63,6 +63,8 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "charge", Fn: hs.charge},
 		{Name: "key", Fn: encodeTuple},
 		{Name: "unkey", Fn: decodeTuple},
+		{Name: "integer", Fn: hs.integer},
+		{Name: "add_floats", Fn: addFloats},
 		{Name: "regex", Fn: hs.regex},
 		{Name: "replicate", Fn: hs.replicate},
 		{Name: "block", Fn: hs.block},

@@ -25,6 +25,7 @@ type Frame struct {
 	argv         [][]byte
 	Proto        int
 	Args         []lua.Value
+	options      *optionsHandle
 	keys         []frameKey // those that the syntax declares
 	undeclared   map[keyInDB]*frameKey
 	values       []*valueHandle // the first opened are in use
@@ -95,8 +96,11 @@ func (u *Frames) Pop(kept bool) {
 		k := &f.keys[i]
 		k.name, k.text, k.db, k.value = nil, lua.Nil, nil, nil
 	}
+	if f.options != nil && f.options.sig != nil {
+		f.options.close()
+	}
 	if kept || len(f.keys)+len(f.undeclared) > maxKeptHandles {
-		f.values, f.keys = nil, nil
+		f.values, f.keys, f.options = nil, nil, nil
 	}
 	f.Args, f.keys, f.opened, f.unsettled, f.grown = f.Args[:0], f.keys[:0], 0, 0, 0
 	if f.Blocked {
@@ -114,7 +118,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) error {
 	if err != nil {
 		return err
 	}
-	for i := range sig.Params {
+	for i := range sig.Positional {
 		p, place, v := &sig.Params[i], &places[i], lua.Nil
 		switch {
 		case p.Type == signature.Count:
@@ -131,6 +135,11 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) error {
 			return err
 		}
 		f.Args = append(f.Args, v)
+	}
+	if sig.Options != nil {
+		options, err := hs.bindOptions(f, places)
+		f.Args = append(f.Args, options)
+		return err
 	}
 	return nil
 }

@@ -30,6 +30,8 @@ func (w Printer) Print(v lua.Value) bool {
 		if m := w.peek(h); m != nil {
 			w.moduleValue(h.typ, m)
 		}
+	case *optionsHandle:
+		w.options(h)
 	case *bufferHandle:
 		if b, ok := w.peekBuffer(h); ok {
 			w.buffer(b)

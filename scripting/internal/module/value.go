@@ -59,7 +59,8 @@ func (hs *API) Open() {
 		meta: luaarg.Natives(hs.state, []lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
 		methods: luaarg.Natives(hs.state, []lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
 			{Name: "map", Fn: hs.valueMap}, {Name: "memo", Fn: hs.memo}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms},
-			{Name: "vectors", Fn: hs.valueVectors}, {Name: "wake_at", Fn: hs.wakeAt}, {Name: "deadline", Fn: hs.deadline}}),
+			{Name: "vectors", Fn: hs.valueVectors}, {Name: "wake_at", Fn: hs.wakeAt}, {Name: "deadline", Fn: hs.deadline},
+			{Name: "expire_at", Fn: hs.expireAt}, {Name: "expiry", Fn: hs.expiry}}),
 	}
 	hs.buffer = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.bufferMethods())}
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
@@ -73,6 +74,7 @@ func (hs *API) Open() {
 	hs.slice = class{luaarg.Natives(s, []lua.Function{{Name: "__len", Fn: hs.sliceLen}, {Name: "__index", Fn: hs.sliceField}}),
 		luaarg.Natives(s, hs.sliceMethods())}
 	hs.openArrays()
+	hs.openOptions()
 	hs.setMethodShortcuts()
 	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries, hs.vectors, hs.table, hs.index, hs.slice} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
@@ -278,7 +280,7 @@ func (hs *API) deleteValue(c *lua.Call) int {
 	h := checkValue(c)
 	hs.mutable(c, h)
 	if h.key == nil {
-		c.Errorf("the value has no key")
+		c.Errorf(textNoKey)
 	}
 	h.opened.db.Delete(h.key)
 	h.opened.db.Notify(engine.EventGeneric, "del", h.key)

@@ -78,10 +78,19 @@ type matcher struct {
 	at     int
 	places []Place
 	read   bool // it has looked at the text of an argument
+
+	inOption int // the depth of the groups that a token has begun
 }
 
 func (m *matcher) syntaxError() error { return m.s.fail("syntax", command.ErrSyntax) }
-func (m *matcher) arityError() error  { return m.s.fail("arity", command.WrongArity(m.s.Name)) }
+
+// arityError is for a missing word. As in Redis, one that belongs to an option is a syntax error.
+func (m *matcher) arityError() error {
+	if m.inOption > 0 {
+		return m.s.fail("arity", command.ErrSyntax)
+	}
+	return m.s.fail("arity", command.WrongArity(m.s.Name))
+}
 
 // find returns the index of argument at among words, or -1.
 func (m *matcher) find(words []string, at int) int {
@@ -142,16 +151,25 @@ func (m *matcher) group(n *node) error {
 	} else if n.first >= 0 {
 		m.places[n.first].N = 1
 	}
-	return m.sequence(n.alternatives[chosen])
+	if n.starts == nil {
+		return m.sequence(n.alternatives[chosen])
+	}
+	m.inOption++
+	err := m.sequence(n.alternatives[chosen])
+	m.inOption--
+	return err
 }
 
 func (m *matcher) values(n *node) error {
+	if m.s.NoRepeats && !n.repeated && m.places[n.first].N > 0 {
+		return m.syntaxError()
+	}
 	count := 1
 	if n.counted {
 		m.read = true
 		given, ok := command.ParseInt(m.args[m.at-1])
 		if name := m.s.Params[n.first-1].Name; !ok || given < 1 {
-			return m.s.fail(name, command.Error("ERR "+name+" must be a positive integer"))
+			return m.s.malformed(name, command.Error("ERR "+name+" must be a positive integer"))
 		}
 		count = int(min(given, int64(len(m.args))))
 	} else if n.list {
@@ -184,7 +202,7 @@ func (s *Signature) Word(p *Param, arg []byte) (string, error) {
 			return w, nil
 		}
 	}
-	return "", s.fail(p.Name, command.Error("ERR "+p.Name+" must be one of "+strings.Join(p.Words, ", ")))
+	return "", s.malformed(p.Name, command.Error("ERR "+p.Name+" must be one of "+strings.Join(p.Words, ", ")))
 }
 
 // Int64 converts the argument of an Int64 parameter. The error is a reply.
@@ -192,7 +210,7 @@ func (s *Signature) Int64(p *Param, arg []byte) (int64, error) {
 	if n, ok := command.ParseInt(arg); ok {
 		return n, nil
 	}
-	return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
+	return 0, s.malformed(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
 }
 
 // Number converts the argument of an Integer, Number or Double parameter. The error is a reply.
@@ -201,7 +219,7 @@ func (s *Signature) Number(p *Param, arg []byte) (float64, error) {
 		if n, ok := command.ParseInt(arg); ok && n >= -MaxInteger && n <= MaxInteger {
 			return float64(n), nil
 		}
-		return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
+		return 0, s.malformed(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
 	}
 	if f, ok := command.ParseFloat(arg); ok {
 		return f, nil
@@ -209,7 +227,7 @@ func (s *Signature) Number(p *Param, arg []byte) (float64, error) {
 	if p.Type == Double && len(arg) <= len("-nan") && strings.EqualFold(strings.TrimLeft(string(arg), "+-"), "nan") {
 		return math.NaN(), nil
 	}
-	return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not a valid number"))
+	return 0, s.malformed(p.Name, command.Error("ERR "+p.Name+" is not a valid number"))
 }
 
 func (s *Signature) fail(what string, standard error) error {
@@ -217,4 +235,8 @@ func (s *Signature) fail(what string, standard error) error {
 		return command.Error(text)
 	}
 	return standard
+}
+
+func (s *Signature) malformed(param string, standard error) error {
+	return s.fail(param, s.fail("*", standard))
 }

@@ -8,14 +8,9 @@ import (
 	"strings"
 )
 
-// Parse reads a syntax such as "RING.CREATE key [SIZE size:integer]".
-func Parse(syntax string) (*Signature, error) {
-	for _, mark := range [...]string{"[", "]", "(", ")", "<", ">", "..."} {
-		if strings.Contains(syntax, mark) {
-			syntax = strings.ReplaceAll(syntax, mark, " "+mark+" ")
-		}
-	}
-	p := parser{words: strings.Fields(syntax), s: &Signature{}}
+// Parse reads a syntax such as "RING.CREATE key [SIZE size:integer]", and the groups of named options that follow it.
+func Parse(syntax string, options ...string) (*Signature, error) {
+	p := parser{words: words(syntax), s: &Signature{}}
 	s, names := p.s, strings.SplitN(p.next(), "|", 2)
 	for _, name := range names {
 		if len(name) > 64 || !IsName(strings.ReplaceAll(name, ".", "_")) {
@@ -27,6 +22,13 @@ func Parse(syntax string) (*Signature, error) {
 	if s.nodes = p.sequence(0); len(p.words) > 0 {
 		p.unexpected()
 	}
+	s.Positional, s.Shortest = len(s.Params), s.words+least(s.nodes)
+	for i := 0; i < len(options) && p.err == nil; i++ {
+		p.options(options[i])
+	}
+	if len(options) > 0 && len(s.Options) == 0 {
+		p.fail("the options have neither values nor optional tokens")
+	}
 	if p.err == nil {
 		p.link(s.nodes, following{})
 	}
@@ -35,6 +37,15 @@ func Parse(syntax string) (*Signature, error) {
 	}
 	s.findKeySpecs()
 	return s, nil
+}
+
+func words(syntax string) []string {
+	for _, mark := range [...]string{"[", "]", "(", ")", "<", ">", "..."} {
+		if strings.Contains(syntax, mark) {
+			syntax = strings.ReplaceAll(syntax, mark, " "+mark+" ")
+		}
+	}
+	return strings.Fields(syntax)
 }
 
 // splitBars makes a word of each bar that is not part of an enumeration.

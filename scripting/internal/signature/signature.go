@@ -68,9 +68,16 @@ func (n *node) option() bool { return n.optional && n.starts != nil }
 type Signature struct {
 	Name   string // lower case; "name|sub" for a subcommand
 	Params []Param
-	// Errors replaces error replies: by the name of a parameter, "syntax" or "arity".
+	// The callback gets the first Positional parameters in order, and the others as Options.
+	Positional int
+	Options    []Option
+	Shortest   int // a call with so many arguments has none of the Options
+	// Errors replaces error replies: by the name of a parameter, "*" for the other parameters, "syntax" or "arity".
 	Errors map[string]string
+	// NoRepeats refuses a second value for an option. Otherwise the last one counts.
+	NoRepeats bool
 
+	hints   *[hintSlots]uint8 // by the hash of a name, its likely index in Options
 	nodes   []node
 	words   int // of the name
 	keys    []command.KeySpec

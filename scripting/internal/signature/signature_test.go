@@ -11,7 +11,12 @@ import (
 
 var calls = [][3]string{
 	{"C key [NX] [EX s:integer]", "c k ex 5 NX", "[{1 1 1} {0 1 0} {3 1 1}]"},
-	{"C key [NX] [EX s:integer]", "c k ex", "ERR wrong number of arguments for 'c' command"},
+	{"C key [NX] [EX s:integer]", "c k ex", "ERR syntax error"},
+	{"C key [NX] [BY a b]", "c k nx by 1", "ERR syntax error"},
+	{"C key [BY a...]", "c k by", "ERR syntax error"},
+	{"C key [NX] <EX s | KEEP>", "c k nx ex", "ERR syntax error"},
+	{"C key [NX] [w d]", "c k nx 1", "ERR wrong number of arguments for 'c' command"},
+	{"C [N n] ITEMS i...", "c n 1 items", "ERR wrong number of arguments for 'c' command"},
 	{"C key [NX]", "c k xx", "ERR syntax error"},
 	{"C [n] [NX]", "c nx", "[{0 0 0} {0 1 0}]"},
 	{"C key... timeout", "c a b 0", "[{1 2 1} {3 1 1}]"},

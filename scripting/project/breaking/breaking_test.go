@@ -109,6 +109,9 @@ func TestCommands(t *testing.T) {
 	command := func(syntax string) string {
 		return module + "m.command{syntax = '" + syntax + "', callback = function() end}"
 	}
+	named := func(options string) string {
+		return module + "m.command{syntax = 'RING.GET key', options = " + options + "}"
+	}
 	const plain = "redis.register_command{name = 'ring.get', callback = function() end}"
 	loop := func(syntax string) string {
 		return module + "for _, s in ipairs{'" + syntax + "'} do m.command{syntax = s} end"
@@ -116,6 +119,9 @@ func TestCommands(t *testing.T) {
 	for _, c := range []struct{ old, now, want string }{
 		{command("RING.GET key"), module, "RING.GET: the command was removed"},
 		{plain, "", "RING.GET: the command was removed"},
+		{named("{'[NX]', '[EX s]'}"), named("{'[NX]'}"), `RING.GET: the arguments changed from "key [NX] [EX s]" to "key [NX]"`},
+		{command("RING.GET key [NX] [EX s]"), named("{'[NX]', '[GET] [EX s]'}"), ""},
+		{named("{'[NX]'}"), named("{string.upper('[nx]')}"), ""},
 		{command("RING|GET key"), command("RING|PUT key"), "RING|GET: the command was removed"},
 		{command("RING.GET key"), loop("RING.PUT key"), "RING.GET: the command seems to be removed"},
 		{command("RING.GET key a b"), command("RING.GET key b a"), `RING.GET: the arguments changed from "key a b" to "key b a"`},

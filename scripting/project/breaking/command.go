@@ -15,7 +15,7 @@ import (
 // command is what the source tells about a command.
 type command struct {
 	function
-	terms []string // of its syntax, after the name; nil for redis.register_command, which has none
+	terms []string // of its syntax and options, after the name; nil for redis.register_command, and if they are computed
 }
 
 // readCommands returns the commands by upper-case name, and reports whether the code computes the name of any other.
@@ -42,14 +42,35 @@ func readCommands(libs []Library) (commands map[string]*command, computed bool) 
 				return true
 			}
 			c := &command{function: function{name: strings.ToUpper(terms[0]), flags: flags}}
-			if field == "syntax" {
-				c.terms = terms[1:]
+			if options, known := optionTerms(call.Args[0]); field == "syntax" && known {
+				c.terms = append(terms[1:], options...)
 			}
 			commands[c.name] = c
 			return true
 		})
 	}
 	return commands, computed
+}
+
+// optionTerms returns the terms of the named options in the argument of module.command, and false if they are computed.
+func optionTerms(description syntax.Expr) (terms []string, known bool) {
+	t, ok := syntax.Follow(description).(*syntax.Table)
+	if !ok {
+		return nil, false
+	}
+	for _, f := range t.Fields {
+		if f.Key == nil || constant(f.Key) != "options" {
+			continue
+		}
+		groups, ok := syntax.Follow(f.Value).(*syntax.Table)
+		if !ok || slices.ContainsFunc(groups.Fields, func(g syntax.Field) bool { return constant(g.Value) == "" }) {
+			return nil, false
+		}
+		for _, group := range groups.Fields {
+			terms = append(terms, splitTerms(constant(group.Value))...)
+		}
+	}
+	return terms, true
 }
 
 // declaringField returns the field that names the command in a call of callee, or "" if the call adds no command.

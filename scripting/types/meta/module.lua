@@ -31,6 +31,8 @@
 ---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
 ---@field number fun(s: string): number? tonumber, but nil for NaN and for text with spaces or zero bytes
 ---@field numbers fun(s: string, separator: string): number[]? the numbers between separators, or nil if a part is none
+---@field integer fun(s: string): redis.Int64? an integer as INCRBY reads it, or nil
+---@field add_floats fun(a: string, b: string, min?: string, max?: string): string? the sum as INCRBYFLOAT computes it; nil if out of range
 ---@field murmur2 fun(s: string, seed: integer): integer
 ---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
 ---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
@@ -43,12 +45,13 @@
 
 ---@class redis.ModuleCommand
 ---@field syntax string such as 'RING.CREATE key [SIZE size:integer]'
----@field callback fun(...): any receives the arguments in the order of the syntax
+---@field options? string[] groups of options that follow the syntax, such as '[NX|XX] [EX seconds:integer]'
+---@field callback fun(...): any receives the arguments in the order of the syntax, and then the options by name
 ---@field merge? fun(parts: any[], ...): any makes the reply from what the callback has returned on each shard
 ---@field summary? string what it does, for COMMAND DOCS
----@field flags? (redis.Flag|'fast'|'blocking'|'fifo'|'verbatim')[]
+---@field flags? (redis.Flag|'fast'|'blocking'|'fifo'|'verbatim'|'no-repeats')[]
 ---@field categories? string[] more ACL categories
----@field errors? table<string, string> error replies by the name of an argument, 'syntax' or 'arity'
+---@field errors? table<string, string> error replies by the name of an argument, '*' for the other arguments, 'syntax' or 'arity'
 
 ---@class redis.BlockOptions
 ---@field retry_at? number also runs the command again at this Unix time in milliseconds
@@ -128,6 +131,8 @@
 ---@field set_terms fun(self: redis.Value, terms: string[]) replaces the terms by which Type.search finds the value
 ---@field wake_at fun(self: redis.Value, ms: integer?) sets the deadline in Unix milliseconds; nil clears it
 ---@field deadline fun(self: redis.Value): integer?
+---@field expire_at fun(self: redis.Value, ms: redis.Integer?) sets the expiry of the key in Unix milliseconds; nil clears it
+---@field expiry fun(self: redis.Value): redis.Integer?
 ---@field vectors fun(self: redis.Value, n: integer, options?: redis.VectorOptions): redis.Vectors the first write stores the options
 ---@field [string] any
 
