@@ -147,7 +147,9 @@ goredis-suite: build ## [checks/peers] a file of go-redis's own tests: FILE=prob
 redisbloom: ## [checks/peers] replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run RedisBloom ./tests/modules -args -module $(abspath $(or $(MODULE),$(error set MODULE))) \
 	  -seed $(seed)
-.PHONY: roaring large-modules
+.PHONY: tairstring roaring large-modules
+tairstring: ## [checks/peers] replies, payloads and replication of the example port against TairString: MODULE=path/to/tairstring.so
+	$(GO) test -count=1 -v -run TairString ./tests/modules -args -seed $(seed) -tairstring $(abspath $(or $(MODULE),$(error set MODULE)))
 roaring: ## [checks/peers] replies, payloads and migration against redis-roaring 1.7.4: MODULE=path/to/libredis-roaring.so
 	$(GO) test -count=1 -v -run Roaring ./tests/modules -args -seeds 10 -seed $(seed) \
 	  -roaring $(abspath $(or $(MODULE),$(error set MODULE)))
