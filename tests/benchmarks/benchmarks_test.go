@@ -39,6 +39,7 @@ var benchmarks = map[string]func(*testing.T){
 	"modules":      bundledModules,                          // CPU time, disk bytes and memory of the bundled modules: MODULE=a directory
 	"overwrites":   in("sweep", "TestOverwrites"),           // rate, disk bytes and longest wait when 2 million keys are overwritten
 	"patterns":     patterns,                                // server time per call of every function of the pattern library
+	"ports":        ports,                                   // CPU time and memory of the example ports against C: MODULE=a directory
 	"profile":      profile,                                 // regenerates default.pgo
 	"queries":      queries,                                 // vector and text queries: needs a python3 with numpy, hnswlib and redis-py
 	"raft-scripts": applicationsOnRaft,                      // the Raft leader's CPU time for the application scripts, against the previous release

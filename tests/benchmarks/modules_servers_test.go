@@ -50,7 +50,9 @@ func (m *bundledModule) deploy(t *testing.T, mode string, redis ...string) (all 
 			}
 			d.nodes = append(d.nodes, c.Start(t, program))
 		}
-		d.Server = d.nodes[0]
+		if d.Server = d.nodes[0]; evald && m.library != "" {
+			d.Do("FUNCTION LOAD", m.library)
+		}
 		for mode == raft && len(d.nodes) < 3 {
 			host, port, _ := net.SplitHostPort(d.Addr)
 			replica := c.Start(t, program)

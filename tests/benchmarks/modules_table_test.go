@@ -17,6 +17,7 @@ import (
 
 type bundledModule struct {
 	name, file    string
+	library       string           // the source that evald loads, unless the module is bundled
 	keys          map[string]calls // the commands that create each
 	rows, minutes []calls
 	skipped       []string
@@ -42,8 +43,10 @@ type wordGroup struct {
 
 var wordPart = regexp.MustCompile(`#|\{\d+\}|<\d+>|[^#{<]+`)
 
-func readModules(t *testing.T) (all []*bundledModule) {
-	text, err := os.ReadFile("testdata/modules.txt")
+func readModules(t *testing.T) []*bundledModule { return readModuleTable(t, "testdata/modules.txt") }
+
+func readModuleTable(t *testing.T, path string) (all []*bundledModule) {
+	text, err := os.ReadFile(path)
 	must(t, err)
 	var m *bundledModule
 	for line := range strings.Lines(string(text)) {
@@ -66,7 +69,7 @@ func readModules(t *testing.T) (all []*bundledModule) {
 		case "skip":
 			m.skipped = append(m.skipped, name)
 		default:
-			t.Fatalf("testdata/modules.txt: unknown line %q", line)
+			t.Fatalf("%s: unknown line %q", path, line)
 		}
 	}
 	return all
