@@ -95,7 +95,7 @@ end
 module.command{
   syntax = 'EXZADD key [NX] [XX] [CH] [INCR] (score member)...',
   summary = 'Adds members, or sets their scores.',
-  flags = WRITE,
+  flags = WRITE, errors = {arity = 'ERR syntax error'},
   callback = function(key, nx, xx, ch, incr, scores, members)
     check(not (nx and xx), 'ERR XX and NX options at the same time are not compatible')
     check(not incr or #members == 1, 'ERR INCR option supports a single increment-element pair')

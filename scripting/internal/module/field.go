@@ -106,13 +106,14 @@ func (t *Type) fieldNamed(name []byte) int {
 	return -1
 }
 
-// Field implements lua.Record for the fields that are no numbers.
+// Field implements lua.Record for tables, and the fields that are no numbers.
 func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	if !h.current() {
 		return lua.Nil, false
 	}
 	switch i, s := h.typ.fieldNamed(name.Bytes()), h.vm.state; {
 	case i < 0:
+		return h.keptTable(h.typ.table(name.Bytes()))
 	case h.typ.fieldTypes[i] == int64Field && s.Affords(fieldBytes):
 		return s.NewInt64(int64(fieldBits(h.m.Buffer(0), i*fieldBytes))), true
 	case h.typ.fieldTypes[i] == stringField:
@@ -174,7 +175,7 @@ func (h *valueHandle) wroteQuickly() {
 func (hs *API) getField(c *lua.Call) int {
 	h := checkValue(c)
 	if i := h.typ.table(c.CheckBytes(2)); i >= 0 {
-		return c.Return1(hs.valueTable(c, h, i))
+		return c.Return1(hs.valueTable(h, i))
 	}
 	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() && !slices.Contains(h.typ.fields, c.Arg(2).Str()) {
 		return c.Return1(method)

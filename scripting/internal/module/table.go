@@ -49,12 +49,8 @@ func (hs *API) tableMethods() []lua.Function {
 	}
 }
 
-// Field implements lua.Record, for the tables that have a handle.
-func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
-	if h.frame == nil {
-		return lua.Nil, false
-	}
-	i := h.typ.table(name.Bytes())
+// keptTable returns the table at position i of the type, if it has a handle. i may be -1.
+func (h *valueHandle) keptTable(i int) (lua.Value, bool) {
 	if i < 0 || i >= len(h.tables) || h.tables[i].IsNil() {
 		return lua.Nil, false
 	}
@@ -64,12 +60,11 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 }
 
 // valueTable is value.name for the table at position i.
-func (hs *API) valueTable(c *lua.Call, h *valueHandle, i int) lua.Value {
+func (hs *API) valueTable(h *valueHandle, i int) lua.Value {
 	keptHandle(&h.tables, i, func() lua.Value {
 		return hs.state.NewHandle(&tableHandle{mapHandle: mapHandle{value: h}}, hs.table.meta, hs.table.methods)
 	})
-	hs.live(c, h)
-	v, _ := h.Field(c.Arg(2))
+	v, _ := h.keptTable(i)
 	return v
 }
 
