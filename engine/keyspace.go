@@ -140,6 +140,8 @@ type Keyspace struct {
 	FeedsChanges bool
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.
 	Replaying bool
+	// ReplayedFrom is set with Replaying if the commands come from Redis or Valkey, and not from an evald.
+	ReplayedFrom *rdb.Dialect
 	// Watched is set while a History reads every unit. The due fields of a hash then expire together, and not while
 	// expiry is paused.
 	Watched bool

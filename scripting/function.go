@@ -188,7 +188,7 @@ func (ld *loader) functionLoad(c *command.Ctx) error {
 	}
 	var names []string
 	err := ld.editDurably(func() (_ []string, err error) {
-		if names, err = ld.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
+		if names, err = ld.addReceived([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
 			ld.libs.journal.loaded = names[0]
 		}
 		return names, err
@@ -232,10 +232,13 @@ func (ld *loader) functionFlush(c *command.Ctx) error {
 		return command.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	err := ld.editDurably(func() ([]string, error) {
+		own := ld.ownLibraries()
 		for name := range ld.libs.versions {
-			ld.libs.setVersions(name, nil)
+			if !own[name] {
+				ld.libs.setVersions(name, nil)
+			}
 		}
-		return ld.libs.removeAll(), nil
+		return ld.libs.removeAll(own), nil
 	})
 	if err != nil {
 		return err
@@ -298,9 +301,9 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 	}
 	err = ld.editDurably(func() (changed []string, _ error) {
 		if flush {
-			changed = ld.libs.removeAll()
+			changed = ld.libs.removeAll(ld.ownLibraries())
 		}
-		names, err := ld.addLibraries(sources, replace)
+		names, err := ld.addReceived(sources, replace)
 		return append(changed, names...), err
 	})
 	var taken errLibraryExists

@@ -113,9 +113,9 @@ func (l *libraries) remove(name string) {
 	}
 }
 
-// removeAll removes every library and returns the names.
-func (l *libraries) removeAll() []string {
-	names := slices.Sorted(maps.Keys(l.byName))
+// removeAll removes every library but those in keep, and returns the names.
+func (l *libraries) removeAll(keep map[string]bool) []string {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(l.byName)), func(name string) bool { return keep[name] })
 	for _, name := range names {
 		l.remove(name)
 	}

@@ -18,7 +18,8 @@ func (s *Server) openReplication() {
 		preempt: &s.preempt, pushes: &s.pushes, running: &s.running, waits: &s.waits, newConn: s.newConn}
 	loop := &replicationLoop{hostLoop: s.hostLoop(), memory: &s.memory, paused: &s.paused, scripts: &s.scripts}
 	s.repl.Open(&replication.Host{Config: s.config, Clock: &s.clock, Log: s.opts.Log, KS: s.ks, Env: &s.env, Certs: s.tls.active,
-		Triggers: &s.triggers, RedisVersion: RedisVersion, Loop: loop, Store: s.hostStore(), Group: s.hostGroup(), Clients: clients})
+		Triggers: &s.triggers, RedisVersion: RedisVersion, CodecsWith: Codecs,
+		Loop: loop, Store: s.hostStore(), Group: s.hostGroup(), Clients: clients})
 }
 
 // replicationLoop implements replication.Loop.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 )
 
@@ -100,6 +101,16 @@ func (s *Session) eachEntry(file *os.File, use func(rdb.Entry) error) (*rdb.File
 // check decodes every value, and sets the database in which the stream begins. It returns the libraries as one payload.
 func (s *Session) check(file *os.File, at *Position) (libraries []byte, err error) {
 	var sources [][]byte
+	payload := func() []byte { return new(rdb.Writer).Functions(slices.Values(sources)) }
+	// The values must load with the modules that this server will have by then. The file has its libraries before its keys.
+	codecs := sync.OnceValue(func() engine.ModuleCodecs {
+		if s.Foreign() == nil {
+			if theirs, err := s.set.CodecsWith(payload()); err == nil { // FUNCTION RESTORE reports a library that does not load
+				return theirs
+			}
+		}
+		return s.set.Codecs
+	})
 	r, err := s.eachEntry(file, func(e rdb.Entry) error {
 		if e.Function {
 			list, err := rdb.DecodeFunctions(slices.Clone(e.Payload))
@@ -114,7 +125,7 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 		if e.DB >= s.set.Databases {
 			return fmt.Errorf("key %.80q is in database %d, but the parameter databases is %d", e.Key, e.DB, s.set.Databases)
 		}
-		if _, err := s.set.Codecs.ForPrimary(e.Payload).Load(e.Payload); err != nil {
+		if _, err := codecs().ForPrimary(e.Payload).Load(e.Payload); err != nil {
 			return fmt.Errorf("key %.80q of database %d: %w", e.Key, e.DB, err)
 		}
 		return nil
@@ -124,7 +135,7 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 	if db, _ := strconv.Atoi(r.Aux("repl-stream-db")); db > 0 {
 		at.DB = db
 	}
-	return new(rdb.Writer).Functions(slices.Values(sources)), err
+	return payload(), err
 }
 
 func (s *Session) load(file *os.File) error {

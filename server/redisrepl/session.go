@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/tcpconn"
 	"github.com/evald/evald/internal/wire/respclient"
 )
@@ -35,6 +36,9 @@ type Settings struct {
 	From           Position // without an ID: a full sync
 	Failover       bool     // the other side is our replica, and is to become the primary
 	Wake           func()   // called after each batch
+
+	// CodecsWith returns the codecs of a server that has only the libraries of a FUNCTION DUMP payload.
+	CodecsWith func(libraries []byte) (engine.ModuleCodecs, error)
 }
 
 // Stats count over all sessions of a server.
@@ -61,6 +65,7 @@ type Session struct {
 	phase    atomic.Value
 	asked    atomic.Bool
 	records  bool
+	dialect  rdb.Dialect
 	durable  atomic.Int64
 	synced   atomic.Int64
 	advanced chan struct{}
@@ -218,9 +223,20 @@ func (s *Session) introduce(r *bufio.Reader) error {
 		if i == 0 && line != "+OK" { // it would refuse the acknowledgements too
 			return fmt.Errorf("the primary refused REPLCONF: %.200q", line)
 		}
+		if args[1] == "version" && line == "+OK" {
+			s.dialect = rdb.Valkey
+		}
 		s.records = args[1] == RecordsOption && line == "+OK"
 	}
 	return nil
+}
+
+// Foreign returns the primary's dialect, or nil if it is an evald. It is valid once the session has delivered a batch.
+func (s *Session) Foreign() *rdb.Dialect {
+	if s.records {
+		return nil
+	}
+	return &s.dialect
 }
 
 // handshake returns where the stream begins, and whether an RDB file precedes it.

@@ -283,7 +283,11 @@ func (d *downstream) capture() {
 	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
 		all := d.Libraries()
-		for _, set := range slices.CompactFunc([][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey), all}, bytes.Equal) {
+		sets := [][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey)}
+		if d.recordsFrom != noRecords { // otherwise no evald has this stream, or can resume it here
+			sets = append(sets, all)
+		}
+		for _, set := range slices.CompactFunc(sets, bytes.Equal) {
 			d.encoder.Add("FUNCTION", []byte("RESTORE"), set, []byte("FLUSH"))
 		}
 	}

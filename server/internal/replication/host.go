@@ -33,6 +33,8 @@ type Host struct {
 	Certs        *certs.InForce
 	Triggers     *trigger.Dispatcher
 	RedisVersion string // for the header of RDB files
+	// CodecsWith returns the codecs of a server that has only the libraries of a FUNCTION DUMP payload. Any goroutine may call it.
+	CodecsWith func(libraries []byte) (engine.ModuleCodecs, error)
 
 	Loop
 	Store

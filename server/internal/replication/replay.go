@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/server/redisrepl"
 )
 
@@ -22,7 +23,7 @@ type replayer struct {
 }
 
 // units applies units within the running one, and advances link. It rolls back the first that fails, and stops there.
-func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
+func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb.Dialect) error {
 	if len(units) == 0 {
 		return nil
 	}
@@ -36,12 +37,15 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
 	if r.specs == nil {
 		r.specs = map[string]*command.Spec{}
 	}
+	clear(r.specs) // a module may have been deployed since the last batch: on shard 0, or while this server was no replica
 	r.conn = r.BeginReplay(link.Primary, link.DB)
 	defer r.EndReplay()
 	env := r.Env
-	defer func(maxUnit, maxBulk int) { env.MaxUnit, env.MaxBulk, r.KS.Replaying = maxUnit, maxBulk, false }(env.MaxUnit, env.MaxBulk)
+	defer func(maxUnit, maxBulk int) {
+		env.MaxUnit, env.MaxBulk, r.KS.Replaying, r.KS.ReplayedFrom = maxUnit, maxBulk, false, nil
+	}(env.MaxUnit, env.MaxBulk)
 	env.MaxUnit, env.MaxBulk, env.Mark = 0, max(env.MaxBulk, math.MaxInt32), 0
-	r.KS.Replaying, r.KS.NoTouch = true, false
+	r.KS.Replaying, r.KS.ReplayedFrom, r.KS.NoTouch = true, foreign, false
 	for _, unit := range units {
 		save, mark := r.KS.Savepoint(), r.Mark()
 		for _, args := range unit.Commands {

@@ -158,7 +158,7 @@ func (u *upstream) connect(failover bool) {
 	set := redisrepl.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
 		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.Config.Dir,
 		Databases: u.KS.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
-		Codecs: u.KS.Codecs, Failover: failover, Wake: u.Wake, TLS: u.dialer()}
+		Codecs: u.KS.Codecs, CodecsWith: u.CodecsWith, Failover: failover, Wake: u.Wake, TLS: u.dialer()}
 	u.session, u.marks = redisrepl.Connect(set, &u.stats), redisrepl.Watermark{}
 }
 
@@ -193,7 +193,7 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		if b.Step == redisrepl.BeginLoad {
 			link.DB = 0
 		}
-		err = u.replay.units(b.Units, &link)
+		err = u.replay.units(b.Units, &link, u.session.Foreign())
 		switch at := b.Position; {
 		case b.Step == redisrepl.BeginLoad && err != nil:
 			return
@@ -272,6 +272,9 @@ func (u *upstream) fail(err error) {
 	link := u.KS.Link()
 	u.stopped = !redisrepl.Transient(err)
 	switch {
+	case u.stopped && u.Loading():
+		u.Log.Error("Replication stopped during a full sync. Remove the cause and repeat REPLICAOF, or give up with REPLICAOF DISCARD SYNC",
+			"primary", link.Primary, "error", err)
 	case u.stopped:
 		u.Log.Error("Replication stopped. Remove the cause and repeat REPLICAOF", "primary", link.Primary,
 			"offset", link.Offset, "error", err)
