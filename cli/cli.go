@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/internal/wire/reply"
@@ -43,6 +44,8 @@ type App struct {
 	ReadConfig func(file string) (map[string]string, error)
 	// Commands returns every command that functions may call.
 	Commands func() *command.Table
+	// Codecs returns those of a server that has the libraries of a FUNCTION DUMP payload, which may be nil.
+	Codecs func(libraries []byte) (engine.ModuleCodecs, error)
 	// Local starts a server in this process.
 	Local func(o LocalOptions) (LocalServer, error)
 	// LocalConsole, if set, serves the web console of a server from Local on a loopback port. Port 0 means any free one.

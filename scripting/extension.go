@@ -102,6 +102,8 @@ type TypeInfo struct {
 	Version       int
 	// Unreadable is a higher version of which values may have been stored when this node deployed the library, or 0.
 	Unreadable int
+	// RDBVersion is the version that its RDB callbacks save, and RDBNewest the highest that they load. Both are -1 without callbacks.
+	RDBVersion, RDBNewest int
 
 	// The conversion of older values, which only the leader does.
 	Conversion        string // "none", "running", "done" or "failed"

@@ -92,7 +92,8 @@ func infoModules(s *Server, b *strings.Builder) {
 			t.Conversion = "waiting"
 		}
 		info.Fields(b, "type_"+t.Name, info.Parts{"library", t.Library, "version", t.Version, "unreadable_version", t.Unreadable,
-			"conversion", t.Conversion, "scanned", t.Scanned, "converted", t.Converted, "failed", t.Failed})
+			"conversion", t.Conversion, "scanned", t.Scanned, "converted", t.Converted, "failed", t.Failed,
+			"rdb_version", t.RDBVersion, "rdb_newest", t.RDBNewest})
 		if t.LastError != "" {
 			info.Fields(b, "conversion_error_"+t.Name, t.LastError)
 		}

@@ -47,7 +47,8 @@ func Main() {
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(),
 		Local: local, LocalConsole: localConsole,
-		Commands: server.Commands, Recover: recoverNode, RecoverShards: recoverShards, CheckShards: checkShards, ReadConfig: readConfig}
+		Commands: server.Commands, Codecs: server.Codecs, Recover: recoverNode,
+		RecoverShards: recoverShards, CheckShards: checkShards, ReadConfig: readConfig}
 	code := app.Run(ctx, os.Args)
 	stop()
 	os.Exit(code)

@@ -14,7 +14,6 @@ import (
 	"github.com/evald/evald/cli/rebalance"
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine/slots"
-	"github.com/evald/evald/internal/wire/respclient"
 )
 
 type pair struct {
@@ -205,24 +204,12 @@ func (c *clusterMigration) connect(ctx context.Context) (err error) {
 	return c.chooseMark()
 }
 
-// libraries returns their code by name.
-func (s *Server) libraries() (map[string]string, error) {
-	list, err := s.do("FUNCTION", "LIST", "WITHCODE")
-	code := map[string]string{}
-	for _, item := range list.Array() {
-		f := respclient.Fields(item)
-		code[f["library_name"].String()] = f["library_code"].String()
-	}
-	return code, err
-}
-
 // awaitCatalog gives the libraries time to arrive from shard 0. Verify reports a lasting difference.
 func (p *pair) awaitCatalog(ctx context.Context) error {
 	began := time.Now()
 	return poll(ctx, func() (bool, error) {
-		from, err := p.From.libraries()
-		to, failed := p.To.libraries()
-		return maps.Equal(from, to) || time.Since(began) > p.Timeout, cmp.Or(err, failed)
+		l, err := p.librarySets()
+		return maps.Equal(l.from, l.to) || time.Since(began) > p.Timeout, err
 	})
 }
 
@@ -277,7 +264,7 @@ func (c *clusterMigration) assignSlots(ctx context.Context) error {
 			return nil
 		}
 		p.linked = false
-		return cmp.Or(p.To.run("REPLICAOF", "NO", "ONE"), p.To.run("FLUSHALL"))
+		return cmp.Or(p.To.run(p.To.unlinkCommand()...), p.To.run("FLUSHALL"))
 	})
 	if err != nil {
 		return err

@@ -23,7 +23,8 @@ type Migration struct {
 	From, To *Server
 	LinkAddr string // of From as To sees it; default: From.Addr
 	Out      io.Writer
-	Codecs   engine.ModuleCodecs // to compare the values of modules
+	// Codecs returns those of a server with the libraries of a FUNCTION DUMP payload, to compare the values of modules. It may be nil.
+	Codecs func(libraries []byte) (engine.ModuleCodecs, error)
 
 	CheckOnly bool          // stop after the preflight report
 	Replace   bool          // To may lose the data that it has
@@ -111,7 +112,16 @@ func (m *Migration) abandon(cause error) error {
 		m.persist(m.To)
 		return fmt.Errorf("%w. The link never came up, so %s accepts writes again", cause, m.To.Addr)
 	}
-	return fmt.Errorf("%w. %s stays a read-only replica: run the command again, or send it REPLICAOF NO ONE", cause, m.To.Addr)
+	return fmt.Errorf("%w. %s stays a read-only replica: run the command again, or send it %s", cause, m.To.Addr,
+		strings.Join(m.To.unlinkCommand(), " "))
+}
+
+// unlinkCommand returns the command that makes a replica a primary. evald does not keep a part of a full sync.
+func (s *Server) unlinkCommand() []string {
+	if info, _ := s.info("default"); (survey{info: info}).isEvald() && (survey{info: info}).loading() {
+		return []string{"REPLICAOF", "DISCARD", "SYNC"}
+	}
+	return []string{"REPLICAOF", "NO", "ONE"}
 }
 
 func (m *Migration) isLinked(from, to role) bool {

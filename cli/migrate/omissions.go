@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
-	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting"
 )
@@ -46,7 +46,7 @@ func (m *Migration) omissions(linked, jobs bool) (_ []omission, err error) {
 	}
 	v.settings()
 	v.indexes()
-	err = cmp.Or(v.users(), v.code())
+	err = cmp.Or(v.modules(), v.users(), v.code())
 	if err == nil && jobs {
 		err = v.callbacks()
 	}
@@ -71,9 +71,6 @@ func (v *inventory) settings() {
 		to, onTarget := v.to.config[name]
 		v.add(onSource && from != to && (onTarget || from == "yes"), false,
 			"the parameter %s is %q on the source and %q on the target", name, from, to)
-	}
-	for _, name := range v.from.modules {
-		v.add(!slices.Contains(v.to.modules, name), false, "the target lacks the module %q", name)
 	}
 }
 
@@ -109,12 +106,18 @@ func (v *inventory) code() error {
 	if err != nil || len(libraries.Array()) == 0 {
 		return err
 	}
+	var ports map[string]bool
+	if !v.to.isEvald() {
+		if ports, err = v.ports(); err != nil {
+			return err
+		}
+	}
 	var older []string
 	for _, item := range libraries.Array() {
 		name := respclient.Fields(item)["library_name"].String()
 		from, _ := v.From.do("FUNCTION", "VERSIONS", name)
 		to, _ := v.To.do("FUNCTION", "VERSIONS", name) // refused if it lacks the library or the command
-		if len(from.Array()) > max(1, len(to.Array())) {
+		if len(from.Array()) > max(1, len(to.Array())) && !ports[name] {
 			older = append(older, name)
 		}
 	}
@@ -123,15 +126,15 @@ func (v *inventory) code() error {
 	if v.to.isEvald() {
 		return nil
 	}
-	dialect := rdb.Redis
-	if v.to.info["valkey_version"] != "" {
-		dialect = rdb.Valkey
-	}
 	payload, err := v.From.do("FUNCTION", "DUMP")
 	if err != nil {
 		return err
 	}
-	_, leftOut, err := scripting.PortableLibraries(payload.Bytes(), dialect)
+	_, leftOut, err := scripting.PortableLibraries(payload.Bytes(), v.to.dialect())
+	leftOut = slices.DeleteFunc(leftOut, func(text string) bool {
+		name, _, _ := strings.Cut(text, ":")
+		return ports[name]
+	})
 	v.add(len(leftOut) > 0, true, "libraries that use evald's extensions: %q", leftOut)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
@@ -112,10 +113,7 @@ func (m *Migration) preflight(linked bool) (err error) {
 	}
 	if !linked || r.to.info["link_state"] == "stopped" {
 		r.checkMemory()
-	}
-	if !linked {
-		r.checkCapacity()
-		if err := r.checkTypes(); err != nil {
+		if err := cmp.Or(r.checkCapacity(linked), r.checkTypes()); err != nil {
 			return err
 		}
 	}
@@ -160,15 +158,16 @@ func (r *report) checkSettings() {
 	r.risk(skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
 }
 
-func (r *report) checkCapacity() {
+func (r *report) checkCapacity(linked bool) error {
 	from, to := r.from, r.to
-	libraries, _ := r.To.do("FUNCTION", "LIST")
-	r.problem(!r.Replace && (to.info.keys() > 0 || len(libraries.Array()) > 0 || to.info["role"] == "slave" ||
-		to.info["link_primary"] != "" || to.info["loading"] == "1"),
+	dropsLibraries, err := r.checkLibraries()
+	r.problem(!r.Replace && !linked && (to.info.keys() > 0 || dropsLibraries || to.info["role"] == "slave" ||
+		to.info["link_primary"] != "" || to.loading()),
 		"%s has keys, libraries or another primary, which the full sync would drop (--replace allows it)", r.To.Addr)
 	for _, db := range from.info.databases() {
 		r.problem(int64(db) >= to.config.number("databases"), "the source uses database %d: raise databases on the target", db)
 	}
+	return err
 }
 
 func (r *report) checkMemory() {
@@ -241,14 +240,19 @@ func (r *report) checkTypes() error {
 // offer restores a value with an expiry in the past, so the target decodes it and stores nothing.
 func (r *report) offer(key, typeName string) error {
 	payload, err := r.From.do("DUMP", key)
-	if err != nil || payload.IsNull() {
+	if err != nil || payload.IsNull() || r.checkPort(key, payload.Bytes()) {
 		return err
 	}
 	if err = cmp.Or(r.anyShard, r.To).run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !remote.Refused(err) {
 		return err
 	}
 	// A replica cannot be asked. Its link reports a refusal.
-	r.risk(!strings.Contains(err.Error(), "READONLY"), "the target refuses key %.80q of type %s: %v", key, typeName, err)
+	replica := strings.Contains(err.Error(), "READONLY") || strings.Contains(err.Error(), "LOADING")
+	advice := ""
+	if _, _, isModule := rdb.ModuleType(payload.Bytes()); isModule && r.to.isEvald() && r.to.declaredType(typeName) == nil {
+		advice = ". Deploy a module that declares this type"
+	}
+	r.risk(!replica, "the target refuses key %.80q of type %s: %v%s", key, typeName, err, advice)
 	return nil
 }
 

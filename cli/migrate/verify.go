@@ -4,16 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 )
 
 // Verification runs while the source serves. A key that differs is compared again after the link has caught up. The keys
@@ -31,14 +34,18 @@ type verifier struct {
 	suspects []string
 	keys     int
 	shown    time.Time
+
+	codecs   engine.ModuleCodecs
+	deployed map[string]bool   // the types that libraries declare
+	lossy    map[string]string // a key for each of them whose callbacks do not keep all fields
 }
 
 // Verify compares the value and the expiry of every key of both servers, and their libraries.
 func (m *Migration) Verify(ctx context.Context) error {
-	v := &verifier{Migration: m, shown: time.Now()}
+	v := &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{}}
 	both, err := m.From.info("keyspace")
 	to, failed := m.To.info("keyspace")
-	if err := cmp.Or(err, failed); err != nil {
+	if err := cmp.Or(err, failed, v.findCodecs()); err != nil {
 		return err
 	}
 	maps.Copy(both, to)
@@ -47,7 +54,7 @@ func (m *Migration) Verify(ctx context.Context) error {
 			return fmt.Errorf("verify database %d: %w", v.db, err)
 		}
 	}
-	if err := v.libraries(); err != nil {
+	if err := cmp.Or(v.checkLosses(), v.libraries()); err != nil {
 		return err
 	}
 	if err := v.jobs(ctx); err != nil {
@@ -154,8 +161,8 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 		if from[2*i].Integer() == to[2*i].Integer() && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
 			continue
 		}
-		a, err := digest(v.Codecs, from[2*i+1].Bytes(), int64(from[2*i].Integer()), now)
-		b, failed := digest(v.Codecs, to[2*i+1].Bytes(), int64(to[2*i].Integer()), now)
+		a, err := v.digest(key, from[2*i], from[2*i+1], now)
+		b, failed := v.digest(key, to[2*i], to[2*i+1], now)
 		if err := cmp.Or(err, failed); err != nil {
 			return nil, fmt.Errorf("key %.80q: %w", key, err)
 		}
@@ -173,22 +180,74 @@ func withoutFooter(payload resp.Value) []byte {
 }
 
 func (v *verifier) libraries() error {
-	from, to, err := v.read([][]string{{"FUNCTION", "LIST", "WITHCODE"}})
+	l, err := v.librarySets()
 	if err != nil {
 		return err
 	}
-	type library struct{ name, code string }
-	sides := map[library]int{}
-	for _, item := range slices.Concat(from[0].Array(), to[0].Array()) {
-		f := respclient.Fields(item)
-		sides[library{f["library_name"].String(), f["library_code"].String()}]++
-	}
+	both := maps.Clone(l.from)
+	maps.Copy(both, l.to)
 	r := report{Migration: v.Migration}
-	for lib, n := range sides {
-		r.risk(n != 2, "library %q is missing or different on one side", lib.name)
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		r.risk(l.from[name] != l.to[name], "library %q is missing or different on one side", name)
 	}
 	if r.problems > 0 {
 		return errors.New("the libraries differ. Redis does not get those that use evald's extensions")
+	}
+	return nil
+}
+
+// findCodecs gets the codecs of the bundled modules, and of those that are deployed on whichever side is an evald.
+func (v *verifier) findCodecs() error {
+	if v.Codecs == nil {
+		return nil
+	}
+	var libraries []byte
+	for _, s := range []*Server{v.To, v.From} {
+		info, err := s.info("modules")
+		if err != nil {
+			return err
+		}
+		for field := range info {
+			if name, ok := strings.CutPrefix(field, "type_"); ok && libraries == nil {
+				v.deployed[name] = true
+			}
+		}
+		if len(v.deployed) > 0 && libraries == nil {
+			payload, err := s.do("FUNCTION", "DUMP")
+			if err != nil {
+				return err
+			}
+			libraries = payload.Bytes()
+		}
+	}
+	var err error
+	if v.codecs, err = v.Codecs(libraries); err != nil {
+		return fmt.Errorf("load the modules, to compare their values: %w", err)
+	}
+	return nil
+}
+
+// digest hashes a key of one side. A module that drops a field when it loads a value would make both sides look equal, so it notes that.
+func (v *verifier) digest(key string, expireAt, payload resp.Value, now int64) (string, error) {
+	name, _, _ := rdb.ModuleType(payload.Bytes())
+	at := int64(expireAt.Integer())
+	if !v.deployed[name] || v.codecs[name].Read == nil || at > 0 && at <= now {
+		return digest(v.codecs, payload.Bytes(), at, now)
+	}
+	saved, lossless, err := resave(v.codecs[name], payload.Bytes())
+	if _, known := v.lossy[name]; err == nil && !lossless && !known {
+		v.lossy[name] = key
+	}
+	return fmt.Sprint(at, sha256.Sum256(saved)), err
+}
+
+func (v *verifier) checkLosses() error {
+	r := report{Migration: v.Migration}
+	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {
+		r.risk(true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
+	}
+	if r.problems > 0 {
+		return errors.New("a module on evald loses or changes a part of its values")
 	}
 	return nil
 }

@@ -43,6 +43,16 @@ const (
 	StringField ModuleTag = moduleString
 )
 
+// ModuleType returns the name and version of the type of a module's value, from the head of its payload.
+func ModuleType(payload []byte) (name string, version int, ok bool) {
+	if len(payload) == 0 || payload[0] != typeModule {
+		return "", 0, false
+	}
+	r := decoder{rest: payload[1:]}
+	name, version = moduleType(r.length())
+	return name, version, !r.bad
+}
+
 // module reads a module's value. Whether its type is known is for the caller to decide.
 func (r *decoder) module(kind byte) Value {
 	in := ModuleReader{}

@@ -46,6 +46,7 @@ func (t *Type) conversionState() string {
 type TypeInfo struct {
 	Name, Library              string
 	Version, Unreadable        int
+	RDBVersion, RDBNewest      int
 	Conversion                 string
 	Scanned, Converted, Failed int
 	LastError                  string
@@ -54,7 +55,11 @@ type TypeInfo struct {
 // Info describes a type of that library.
 func (t *Type) Info(library string) TypeInfo {
 	p := &t.conversion
-	return TypeInfo{t.Name, library, t.Version, t.unreadable, t.conversionState(), p.scanned, p.converted, p.failed, p.lastError}
+	saves, loads := -1, -1
+	if has, _ := t.RDB(); has {
+		saves, loads = t.rdbVersion, t.rdbNewest
+	}
+	return TypeInfo{t.Name, library, t.Version, t.unreadable, saves, loads, t.conversionState(), p.scanned, p.converted, p.failed, p.lastError}
 }
 
 // NextOld looks for a value to convert among a few keys. db is nil if it has found none.
