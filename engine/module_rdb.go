@@ -149,6 +149,24 @@ func (c ModuleCodecs) DecodeInSteps(payload []byte, fits func(bytes int64) bool,
 	return v, err
 }
 
+// Sample is Load for a caller that wants only the error. It checks the structure of the whole payload, but a codec that reads fields one by
+// one stops when the value has so many bytes.
+func (c ModuleCodecs) Sample(payload []byte, bytes int64) error {
+	name, _, _ := rdb.ModuleType(payload)
+	if c[name].Read == nil {
+		_, err := c.Load(payload)
+		return err
+	}
+	v, err := rdb.DecodeLazily(payload, nil, noYield)
+	if err != nil {
+		return err
+	}
+	if _, err = c[name].load(v.Module, func(n int64) bool { return n <= bytes }, noYield); err != nil && err != rdb.ErrTooLarge {
+		return codecError{name, err}
+	}
+	return nil
+}
+
 // load fills the fields of d, unless the codec reads them one by one.
 func (c ModuleCodec) load(d *rdb.ModuleData, fits func(bytes int64) bool, yield func(bytes int)) (m *ModuleValue, err error) {
 	refused, within := false, fits

@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // The magic, the opcodes and the types of modules in a file.
@@ -496,6 +499,9 @@ func (f *FileReader) raw(n uint64) []byte {
 			}
 		}
 		part := f.buf[f.pos:min(len(f.buf), f.pos+int(min(n, uint64(cap(f.buf)))))]
+		if len(part) > cap(f.item)-len(f.item) {
+			f.grow(len(part))
+		}
 		f.item = append(f.item, part...)
 		f.pos += len(part)
 		n -= uint64(len(part))
@@ -504,6 +510,15 @@ func (f *FileReader) raw(n uint64) []byte {
 		return nil
 	}
 	return f.item[start:]
+}
+
+// grow makes room for n more bytes of the item. Its length is not announced, so a large one is copied at each step. The steps are
+// larger if the size of the file bounds them.
+func (f *FileReader) grow(n int) {
+	if file, ok := f.src.(*io.SectionReader); ok && file.Size() < math.MaxInt64 {
+		n = max(n, int(min(7*int64(len(f.item)), file.Size()-f.Offset(), maxItem)))
+	}
+	f.item = bigcopy.Grow(f.item, n)
 }
 
 var errTruncated = errors.New("rdb: the file is truncated")

@@ -71,7 +71,7 @@ func (r *decoder) module(kind byte) Value {
 	}
 	check := in
 	in.source, check.source, r.measures = &decoder{rest: r.rest}, r, true
-	for f, ok := check.Next(); ok; f, ok = check.Next() {
+	for f := new(ModuleField); check.Read(f); {
 		in.Size += fieldSize + int64(len(f.String))
 		r.yield(0)
 	}
@@ -111,23 +111,30 @@ func (d ModuleData) Reader() *ModuleReader {
 
 // Next returns the next field. After the last one, or a corrupt one, it returns false.
 func (in *ModuleReader) Next() (f ModuleField, ok bool) {
+	ok = in.Read(&f)
+	return f, ok
+}
+
+// Read is Next for a loop over many fields: it does not copy them.
+func (in *ModuleReader) Read(f *ModuleField) (ok bool) {
 	if len(in.fields) > 0 {
-		f, in.fields = in.fields[0], in.fields[1:]
-		return f, true
+		*f, in.fields = in.fields[0], in.fields[1:]
+		return true
 	}
 	r := in.source
-	if r == nil {
-		return f, false
+	switch {
+	case r == nil:
+		return false
+	case in.Name == arrayName:
+		*f, ok = r.arrayField(&in.array)
+	default:
+		ok = r.moduleField(f)
 	}
-	if in.Name == arrayName {
-		f, ok = r.arrayField(&in.array)
-	} else {
-		f, ok = r.moduleField()
+	if r.bad || !ok {
+		in.bad, in.source = r.bad, nil
+		return false
 	}
-	if in.bad = r.bad; in.bad || !ok {
-		in.source = nil
-	}
-	return f, in.source != nil
+	return true
 }
 
 // Err returns ErrFormat if Next has met a corrupt field.
@@ -147,11 +154,16 @@ func (in *ModuleReader) All() (ModuleData, error) {
 	return d, in.Err()
 }
 
-func (r *decoder) moduleField() (f ModuleField, ok bool) {
+func (r *decoder) moduleField(f *ModuleField) bool {
+	*f = ModuleField{}
+	if b := r.rest; len(b) > 8 && b[0] == moduleDouble { // the tag is a length of 6 bits
+		f.Tag, f.Float, r.rest = DoubleField, math.Float64frombits(binary.LittleEndian.Uint64(b[1:])), b[9:]
+		return true
+	}
 	tag := r.length()
 	switch f.Tag = ModuleTag(tag); tag {
 	case moduleEnd:
-		return f, false
+		return false
 	case moduleSigned, moduleUnsigned:
 		f.Tag, f.Int = IntField, r.length()
 	case moduleFloat:
@@ -165,7 +177,7 @@ func (r *decoder) moduleField() (f ModuleField, ok bool) {
 	default:
 		r.fail()
 	}
-	return f, true
+	return true
 }
 
 // Module serialises a module's value.

@@ -5,7 +5,6 @@ package module
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
@@ -92,9 +91,9 @@ func (k *luaCodec) write(m *engine.ModuleValue, out *rdb.Writer, yield func(byte
 		h.m, h.writable = *m, false
 		hs.upgrade(c, h)
 		out.BeginModule(k.typeName, h.typ.rdbVersion)
+		key, settled := m.Key(), 0
 		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
-			hs.state.Outside(int64(hs.writeFields(c, out, m.Key())))
-			hs.state.Settle()
+			hs.writeFields(c, out, key, &settled)
 			return 0
 		}))
 	})
@@ -117,13 +116,10 @@ func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
 	return nil
 }
 
-func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {
-	i := strings.IndexByte("iqdfs", letter)
-	if i < 0 {
-		c.ArgError(1, "the format has the letters i, q, d, f and s")
-	}
-	return [...]rdb.ModuleTag{rdb.IntField, rdb.IntField, rdb.DoubleField, rdb.FloatField, rdb.StringField}[i]
-}
+// fieldTags has the tag of each letter of a format, and 0 for other bytes.
+var fieldTags = [256]rdb.ModuleTag{'i': rdb.IntField, 'q': rdb.IntField, 'd': rdb.DoubleField, 'f': rdb.FloatField, 's': rdb.StringField}
+
+const errFormatLetter = "the format has the letters i, q, d, f and s"
 
 // readFields is read(format).
 func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
@@ -131,10 +127,13 @@ func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
 	if !c.CheckStack(2 * len(format)) {
 		c.ArgError(1, "too many fields at once")
 	}
+	var f rdb.ModuleField
 	for _, letter := range format {
-		tag := fieldTag(c, letter)
-		f, ok := in.Next()
-		if !ok || f.Tag != tag {
+		tag := fieldTags[letter]
+		if tag == 0 {
+			c.ArgError(1, errFormatLetter)
+		}
+		if !in.Read(&f) || f.Tag != tag {
 			hs.host.Throw(c, "a field is missing or has the wrong type")
 		}
 		switch letter {
@@ -154,38 +153,48 @@ func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
 	return results
 }
 
-// writeFields is write(format, ...). It returns the length of the payload so far.
-func (hs *API) writeFields(c *lua.Call, out *rdb.Writer, key []byte) (size int) {
+// writeFields is write(format, ...). settled is the length of the payload that the budget has been charged for.
+func (hs *API) writeFields(c *lua.Call, out *rdb.Writer, key []byte, settled *int) {
 	arg := 2
 	for _, letter := range c.CheckBytes(1) {
-		if letter == 'k' {
-			size = out.ModuleField(rdb.ModuleField{Tag: rdb.StringField, String: key})
-			continue
-		}
-		f := rdb.ModuleField{Tag: fieldTag(c, letter)}
-		switch b, isBuffer := c.Arg(arg).Host().(*bufferHandle); {
-		case letter == 'i':
+		f := rdb.ModuleField{Tag: fieldTags[letter]}
+		switch letter {
+		case 'k':
+			f.Tag, f.String = rdb.StringField, key
+			arg--
+		case 'i':
 			f.Int = uint64(checkInteger(c, arg, -signature.MaxInteger, signature.MaxInteger))
-		case letter == 'q':
+		case 'q':
 			f.Int = check64(c, arg)
 			arg++
-		case letter != 's':
+		case 'd', 'f':
 			f.Float = c.CheckNumber(arg)
-		case isBuffer && b.value == nil:
-			f.String = b.bytes
-		case isBuffer:
-			f.String = hs.view(c, b, 0, 0)
+		case 's':
+			f.String = hs.stringField(c, arg)
 		default:
-			f.String = c.CheckBytes(arg)
+			c.ArgError(1, errFormatLetter)
 		}
 		arg++
-		size = out.ModuleField(f)
-		if len(f.String) > 0 {
-			hs.yield(len(f.String))
+		if size := out.ModuleField(f); size-*settled >= settleAfter || len(f.String) >= settleAfter {
+			hs.yield(max(size-*settled, len(f.String)))
+			*settled = size
+			hs.state.Outside(int64(size))
+			hs.state.Settle()
 		}
 	}
 	if arg <= c.N() {
 		c.ArgError(arg, "the format has no letter for it")
 	}
-	return size
+}
+
+// stringField returns the bytes of an argument that is a string or a buffer.
+func (hs *API) stringField(c *lua.Call, arg int) []byte {
+	switch b, isBuffer := c.Arg(arg).Host().(*bufferHandle); {
+	case !isBuffer:
+		return c.CheckBytes(arg)
+	case b.value == nil:
+		return b.bytes
+	default:
+		return hs.view(c, b, 0, 0)
+	}
 }
