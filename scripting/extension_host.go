@@ -51,10 +51,13 @@ func (h apiHost) Caller() (*command.Ctx, bool) {
 }
 
 func (h apiHost) Parameter(name, initial string) string {
-	if h.opt.Parameter == nil {
-		return initial
+	if h.opt.Parameter != nil {
+		return h.opt.Parameter(name)
 	}
-	return h.opt.Parameter(name)
+	if value, ok := h.opt.FixedParameters[name]; ok {
+		return value
+	}
+	return initial
 }
 
 func (h apiHost) Warn(text string) {

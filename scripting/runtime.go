@@ -51,6 +51,8 @@ type Options struct {
 	// one. Both may be nil.
 	DeclareParameters func([]command.ModuleParameter)
 	Parameter         func(name string) string
+	// FixedParameters stands in for Parameter in a tool. The parameters that it lacks have their defaults.
+	FixedParameters map[string]string
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
 	Fits func(total, more int64) bool
 	// Loaded is called with each script and library that a client has loaded: its SHA1 or name, and its source. It may be nil.
