@@ -124,15 +124,17 @@ func (v *inventory) modules() error {
 		commands := texts(list)
 		slices.Sort(commands)
 		missing, err := v.To.lacks(commands)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case len(missing) < len(commands) || slices.Contains(v.to.modules, name):
-			v.add(len(missing) > 0, false, "the target lacks these commands of the module %q: %s", name, strings.Join(missing, " "))
-		case len(missing) > 0:
-			v.add(true, false, "the target lacks the module %q, with the commands %s", name, strings.Join(missing, " "))
+		}
+		has := len(missing) < len(commands) || slices.Contains(v.to.modules, name)
+		switch names := strings.Join(missing, " "); {
+		case names == "" || v.from.isEvald(): // it always has the bundled modules. checkCommands names the commands in use
+			v.add(!has, false, "the target lacks the module %q", name)
+		case has:
+			v.add(true, false, "the target lacks these commands of the module %q: %s", name, names)
 		default:
-			v.add(true, false, "the target lacks the module %q", name)
+			v.add(true, false, "the target lacks the module %q, with the commands %s", name, names)
 		}
 	}
 	return nil

@@ -112,6 +112,17 @@ var preflightCases = []struct {
 	{"stale timers", func(l *lab) { l.linked(); l.to.replies["TRIGGER LIST"] = twoTimers }, risk, "would run them"},
 	{"call ids", func(l *lab) { l.from.info["call_ids"] = "3" }, warning, "3 call id(s)"},
 	{"missing module", func(l *lab) { l.from.replies["MODULE"] = "*1\r\n" + array("name", "json") }, warning, `"ReJSON"`},
+	{"module without a port", moduleCommands("$-1\r\n$-1\r\n"), warning, `"original", with the commands getx setx`},
+	{"port lacks a command", moduleCommands(array("getx") + "$-1\r\n"), warning, `module "original": setx`},
+	{"port of another name", moduleCommands(array("getx") + array("setx")), silent, ""},
+	{"port", ported("rdb_version=2,rdb_newest=2"), silent, ""},
+	{"port without callbacks", ported("rdb_version=-1,rdb_newest=-1"), risk, "has no rdb callbacks"},
+	{"port is older", ported("rdb_version=1,rdb_newest=1"), risk, "loads version 1 at most"},
+	{"port is newer", ported("rdb_version=3,rdb_newest=3"), warning, "the way back needs"},
+	{"port's name is taken", func(l *lab) {
+		ported("rdb_version=2,rdb_newest=2")(l)
+		l.from.hasLibrary("port", "other")
+	}, problem, "rename one of them"},
 }
 
 func TestPreflightVerdicts(t *testing.T) {

@@ -78,7 +78,7 @@ func TestOptionsInAnyOrder(t *testing.T) {
 		direct.importAOF(old)
 		for _, own := range []*node{replica, direct} {
 			m := migration(old, own)
-			m.Codecs = server.Commands().Codecs()
+			m.Codecs = server.Codecs
 			check(t, m.Verify(t.Context())) // for the import, a difference shows as an error about the missing link
 		}
 	}, redistest.Redis88, redistest.Valkey91)

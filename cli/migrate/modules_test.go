@@ -1,0 +1,75 @@
+package migrate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting"
+)
+
+// setPort is a module whose values are sets of strings. It loads each item through the expression ITEM.
+const setPort = `#!lua name=port
+redis.register_module{}.type{name = 'some-type', rdb = {version = 1, newest = 2,
+  save = function(v, write) for _, item in ipairs((v:map(1):range())) do write('s', item) end end,
+  load = function(v, read) for _ = 1, 2 do local item = read('s') v:map(1):set(ITEM, '') end end}}`
+
+func setPayload(version int, items ...string) []byte {
+	d := rdb.ModuleData{Name: "some-type", Version: version}
+	for _, item := range items {
+		d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.StringField, String: []byte(item)})
+	}
+	return new(rdb.Writer).Module(d)
+}
+
+func TestResave(t *testing.T) {
+	for _, tt := range []struct {
+		item     string
+		payload  []byte
+		lossless bool
+	}{
+		{"item", setPayload(1, "b", "a"), true},
+		{"item:lower()", setPayload(1, "a", "b"), true},
+		{"item:lower()", setPayload(1, "a", "B"), false},
+		{"item:lower()", setPayload(2, "a", "B"), true},
+	} {
+		source := []byte(strings.Replace(setPort, "ITEM", tt.item, 1))
+		codecs, err := scripting.LibraryCodecs(new(rdb.Writer).Functions(slices.Values([][]byte{source})), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved, lossless, err := resave(codecs["some-type"], tt.payload)
+		if err != nil || !slices.Equal(saved, setPayload(1, "a", "b")) || lossless != tt.lossless {
+			t.Errorf("%q through %s: %q, lossless %v, %v; want lossless %v", tt.payload, tt.item, saved, lossless, err, tt.lossless)
+		}
+	}
+}
+
+func (f *fake) becomeEvald() {
+	maps.Copy(f.info, fields{"evald_version": "0.8.0", "link_state": "none", "feed_failover_state": "no-failover"})
+}
+
+func (f *fake) hasLibrary(name, code string) {
+	f.replies["FUNCTION LIST"] = "*1\r\n" + array("library_name", name, "library_code", code)
+}
+
+// ported gives the source a value of version 2, and the target a port with these versions in INFO.
+func ported(versions string) func(*lab) {
+	return func(l *lab) {
+		moduleKey("+OK")(l)
+		l.from.replies["DUMP"] = bulk(string(setPayload(2)))
+		l.to.becomeEvald()
+		l.to.hasLibrary("port", setPort)
+		l.to.info["type_some-type"] = "library=port," + versions
+	}
+}
+
+// moduleCommands gives the source a module with two commands. specs is the target's COMMAND INFO for them.
+func moduleCommands(specs string) func(*lab) {
+	return func(l *lab) {
+		l.from.replies["MODULE"], l.from.replies["COMMAND LIST"] = "*1\r\n"+array("name", "original"), array("setx", "getx")
+		l.to.replies["COMMAND INFO getx setx"] = "*2\r\n" + specs
+	}
+}
