@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/internal/textfile"
 )
 
 func (a *App) importCommand() *cli.Command {
@@ -33,6 +34,8 @@ func (a *App) importCommand() *cli.Command {
 			&cli.StringFlag{Name: "match", Usage: "only the keys that match a glob `PATTERN`, without function libraries"},
 			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits and types"},
 			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys and function libraries that the target cannot load"},
+			&cli.StringSliceFlag{Name: "module", Usage: "the Lua `FILE` of a module that the data needs and the target lacks; " +
+				"it is deployed before the keys. May be repeated"},
 			&cli.BoolFlag{Name: "single-pass", Usage: "with --from, check each key as it is copied, instead of reading all keys first"},
 			scanFlag(),
 			&cli.StringFlag{Name: "resume", Usage: "copy as with --scan, record progress in `FILE`, and resume from it if it exists"},
@@ -71,6 +74,13 @@ func (a *App) runImport(c *cli.Context) error {
 		return errors.New("import: --match is empty")
 	case c.IsSet("db") && o.DB < 0:
 		return fmt.Errorf("import: --db is %d, want at least 0", o.DB)
+	}
+	for _, file := range c.StringSlice("module") {
+		source, err := textfile.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf("import: --module: %w", err)
+		}
+		o.Modules = append(o.Modules, string(source))
 	}
 	addrs := []string{c.String("addr")}
 	if live {
@@ -113,7 +123,15 @@ func argsAndFlags(c *cli.Context) ([]string, error) {
 			return nil, err
 		}
 		var err error
-		late.Visit(func(f *flag.Flag) { err = errors.Join(err, c.Set(f.Name, f.Value.String())) })
+		late.Visit(func(f *flag.Flag) {
+			values := []string{f.Value.String()}
+			if list, ok := f.Value.(*cli.StringSlice); ok {
+				values = list.Value()
+			}
+			for _, value := range values {
+				err = errors.Join(err, c.Set(f.Name, value))
+			}
+		})
 		if err != nil {
 			return nil, err
 		}

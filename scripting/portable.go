@@ -6,6 +6,7 @@ package scripting
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,15 +38,8 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 // LibraryCodecs returns the codecs of the types that the libraries of a FUNCTION DUMP payload declare. A type without
 // RDB callbacks has none. bundle gives the libraries that they may require besides each other.
 func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, error) {
-	list, err := rdb.DecodeFunctions(payload)
+	r, err := runtimeWith(payload, bundle)
 	if err != nil {
-		return nil, err
-	}
-	r, sources := isolatedRuntime(), make([]string, len(list))
-	for i, source := range list {
-		sources[i] = string(source)
-	}
-	if _, err := r.loader.loadIsolated(sources, bundle); err != nil {
 		return nil, err
 	}
 	codecs := engine.ModuleCodecs{}
@@ -57,6 +51,33 @@ func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, e
 		}
 	}
 	return codecs, nil
+}
+
+// ModuleLibraries returns the libraries of a FUNCTION DUMP payload that declare a module, and those that they require.
+func ModuleLibraries(payload []byte, bundle func() Bundle) ([]string, error) {
+	r, err := runtimeWith(payload, bundle)
+	if err != nil {
+		return nil, err
+	}
+	sources := map[string]string{}
+	for lib := range r.libs.modules {
+		r.libs.sources(lib, sources)
+	}
+	return slices.Sorted(maps.Values(sources)), nil
+}
+
+// runtimeWith returns an isolated runtime with the libraries of a FUNCTION DUMP payload.
+func runtimeWith(payload []byte, bundle func() Bundle) (*Runtime, error) {
+	list, err := rdb.DecodeFunctions(payload)
+	if err != nil {
+		return nil, err
+	}
+	r, sources := isolatedRuntime(), make([]string, len(list))
+	for i, source := range list {
+		sources[i] = string(source)
+	}
+	_, err = r.loader.loadIsolated(sources, bundle)
+	return r, err
 }
 
 // isolatedRuntime returns a runtime without data or commands.

@@ -49,6 +49,9 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 	return codecs, err
 }
 
+// Bundle returns the bundled libraries, which others may require.
+func Bundle() scripting.Bundle { return sharedBundle() }
+
 // rediSearch adds the suggestions, which are in Lua, to the commands of indexes.
 func rediSearch(m command.Module, r *scripting.Runtime) command.Module {
 	suggestions := luaModule(r, m.Name)

@@ -14,19 +14,24 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Convert writes to dst the data of an AOF directory, its manifest, or a single file of Redis 6 or earlier. For each key
-// that it leaves out it calls unsupported, whose error stops it.
-func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, unsupported func(db int, key []byte, why error) error) error {
+// that it leaves out it calls unsupported, whose error stops it. The modules run the commands of the source's, and are not written.
+func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, modules transfer.Modules,
+	unsupported func(db int, key []byte, why error) error) error {
 	files, err := parts(path)
 	if err != nil {
 		return err
 	}
 	r := newReplayer(ctx)
+	if err := r.deploy(modules); err != nil {
+		return fmt.Errorf("load the modules: %w", err)
+	}
 	for _, name := range files {
 		f, err := os.Open(name)
 		if err != nil {
@@ -45,7 +50,9 @@ func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, unsupport
 	if r.indexes {
 		w.Aux(rdb.AuxIndexes, "1")
 	}
-	err = errors.Join(w.Functions(r.scripts.DumpLibraries()), r.call.KS.WriteRDB(w))
+	libraries, err := rdb.DecodeFunctions(r.scripts.DumpLibraries())
+	libraries = slices.DeleteFunc(libraries, func(source []byte) bool { return slices.Contains(modules.Sources, string(source)) })
+	err = errors.Join(err, w.Functions(new(rdb.Writer).Functions(slices.Values(libraries))), r.call.KS.WriteRDB(w))
 	if err == nil {
 		_, err = w.Close()
 	}

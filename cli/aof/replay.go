@@ -9,12 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/command/nosocket"
@@ -34,23 +36,27 @@ const maxDatabases = 255
 const placeholder = "\x00unsupported\x00"
 
 type replayer struct {
-	ctx     context.Context
-	call    command.Ctx
-	replies resp.Writer
-	scripts *scripting.Runtime
-	inMulti bool
-	indexes bool // the source had search indexes
+	ctx        context.Context
+	call       command.Ctx
+	replies    resp.Writer
+	scripts    *scripting.Runtime
+	parameters map[string]string // of modules
+	inMulti    bool
+	indexes    bool // the source had search indexes
 }
 
 func newReplayer(ctx context.Context) *replayer {
 	start := time.Now()
 	ks := engine.New(engine.Options{Databases: maxDatabases, Random: rand.Uint64})
 	ks.SetClock(start.UnixMicro())
-	ks.Replaying = true
+	dialect := rdb.Valkey // it can hold all that Redis can
+	ks.Replaying, ks.ReplayedFrom = true, &dialect
 	env := &command.Env{MaxBulk: math.MaxInt32, Nanotime: func() int64 { return int64(time.Since(start)) }}
-	r := &replayer{ctx: ctx}
+	r := &replayer{ctx: ctx, parameters: map[string]string{}}
 	r.scripts = scripting.New(scripting.Options{KS: ks, Env: env, Log: func(int, string) {}, Version: "7.4.0",
-		Mark: func() int { return 0 }, Unwind: func(int) {}, CommandsAdded: func([]*command.Spec) {}})
+		Mark: func() int { return 0 }, Unwind: func(int) {}, CommandsAdded: func([]*command.Spec) {},
+		FixedParameters: r.parameters})
+	r.scripts.SetBundle(server.Bundle)
 	env.Table = command.NewTable(append(command.Families(), r.scripts.Commands())...)
 	for _, m := range server.Modules(r.scripts) {
 		env.Table.AddModule(m)
@@ -58,6 +64,12 @@ func newReplayer(ctx context.Context) *replayer {
 	ks.Codecs = env.Table.Codecs()
 	r.call = command.Ctx{KS: ks, Env: env, Client: nosocket.Client{}, Reply: &r.replies, Mode: command.InMulti}
 	return r
+}
+
+// deploy loads modules, with the parameters that they have on the target.
+func (r *replayer) deploy(m transfer.Modules) error {
+	maps.Copy(r.parameters, m.Parameters)
+	return r.unit(func() error { return r.scripts.LoadLibraries(m.Sources) })
 }
 
 // unit runs f as an execution unit.
@@ -134,6 +146,10 @@ func (r *replayer) replay(args [][]byte) error {
 		if err := command.Call(c); err != nil {
 			return r.failed(name, err)
 		}
+		// A module can return an error instead of raising it. RedisBloom also logs a BF.ADD that found its filter full.
+		if text, failed := bytes.CutPrefix(r.replies.Buf, []byte("-")); failed && c.Spec.Module != "bf" {
+			return r.failed(name, errors.New(string(bytes.TrimSpace(text))))
+		}
 		return nil
 	})
 }
@@ -153,8 +169,11 @@ func (r *replayer) skipIndex(name string, args [][]byte) error {
 // unknown takes the first argument of a module's command, or of one that evald lacks, as an unsupported key.
 func (r *replayer) unknown(name string, err error) error {
 	args := r.call.Args
-	if len(args) < 2 || name == "trimslots" || !acl.Absent(name) && !strings.Contains(name, ".") {
+	switch {
+	case name == "trimslots":
 		return err
+	case len(args) < 2 || !acl.Absent(name) && !strings.Contains(name, "."):
+		return fmt.Errorf("%w. If it belongs to a module, deploy its port on the target, or name that with --module", err)
 	}
 	return r.mark(args[1], "the command "+strings.ToUpper(name))
 }

@@ -332,15 +332,17 @@ func profile(file string) (stop func(), err error) {
 func rdbFormat() transfer.RDBFormat {
 	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
 	return transfer.RDBFormat{
-		Read:         func(r io.Reader) transfer.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
-		Write:        func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriter(w) },
-		WriteValkey:  func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
-		NewCheck:     newImportCheck,
-		NewLoadCheck: newLoadCheck,
-		ReadCode:     readCode,
-		Describe:     describeValue,
-		String:       rdb.DecodeString,
-		ConvertAOF:   aof.Convert,
+		Read:           func(r io.Reader) transfer.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
+		Write:          func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriter(w) },
+		WriteValkey:    func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
+		NewCheck:       newImportCheck,
+		NewLoadCheck:   newLoadCheck,
+		NewModuleCheck: newModuleCheck,
+		ModuleCode:     func(payload []byte) ([]string, error) { return scripting.ModuleLibraries(payload, server.Bundle) },
+		ReadCode:       readCode,
+		Describe:       describeValue,
+		String:         rdb.DecodeString,
+		ConvertAOF:     aof.Convert,
 		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {
 			return pitr.WriteRDB(ctx, dirs, dst, codecs())
 		},

@@ -13,15 +13,40 @@ import (
 	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"
 )
 
 // newImportCheck implements transfer.RDBFormat.NewCheck.
 func newImportCheck(parameters map[string]string) func(transfer.RDBEntry) error {
+	return newValueCheck(parameters, server.Commands().Codecs(), true)
+}
+
+// newModuleCheck implements transfer.RDBFormat.NewModuleCheck.
+func newModuleCheck(parameters map[string]string, libraries []byte, whole bool) (func(transfer.RDBEntry) error, error) {
+	codecs, err := scripting.LibraryCodecs(libraries, server.Bundle)
+	if err != nil {
+		return nil, err
+	}
+	check := newValueCheck(parameters, codecs, whole)
+	return func(e transfer.RDBEntry) error {
+		if name, _, _ := rdb.ModuleType(e.Payload); codecs[name].Read == nil {
+			return errors.ErrUnsupported
+		}
+		return check(e)
+	}, nil
+}
+
+// sampleBytes is how much of a value is loaded to see that a module reads its format. Loading all would double the time of its import.
+const sampleBytes = 1 << 20
+
+// newValueCheck returns a function that decodes a value, and compares it with a server's limits. Without whole it stops after sampleBytes,
+// unless the value is near max-unit-bytes.
+func newValueCheck(parameters map[string]string, codecs engine.ModuleCodecs, whole bool) func(transfer.RDBEntry) error {
 	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
 	ks.SetClock(time.Now().UnixMicro())
-	ks.Codecs = server.Commands().Codecs()
+	ks.Codecs = codecs
 	defaults := config.New(ks)
 	for name, value := range parameters {
 		if p := defaults.Find(name); p != nil && encoding.MatchString(name) {
@@ -44,7 +69,14 @@ func newImportCheck(parameters map[string]string) func(transfer.RDBEntry) error 
 		return fmt.Errorf("it is too large: raise %s on the target, which is %d", names[i], limits[i])
 	}
 	return func(e transfer.RDBEntry) error {
-		v, err := ks.Codecs.Load(e.Payload)
+		var v rdb.Value
+		var err error
+		sampled := !whole && len(e.Payload) > sampleBytes && (limits[0] == 0 || len(e.Payload) < limits[0]/8)
+		if sampled {
+			err = codecs.Sample(e.Payload, sampleBytes)
+		} else {
+			v, err = codecs.Load(e.Payload)
+		}
 		if err != nil {
 			return err
 		}
@@ -55,7 +87,7 @@ func newImportCheck(parameters map[string]string) func(transfer.RDBEntry) error 
 				return tooLarge(i)
 			}
 		}
-		if limits[0] > 0 && rowsBound(&v)+request > limits[0] && restoreExceeds(ks, e, v, limits[0]) {
+		if limits[0] > 0 && !sampled && rowsBound(&v)+request > limits[0] && restoreExceeds(ks, e, v, limits[0]) {
 			return tooLarge(0)
 		}
 		return nil

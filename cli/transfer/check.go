@@ -24,6 +24,7 @@ import (
 type keyCheck struct {
 	Import
 	value       func(RDBEntry) error // decodes a value locally
+	parameters  map[string]string    // of the target
 	target      *prober              // nil without a target
 	libraries   importedLibraries
 	now         int64     // unix ms
@@ -47,7 +48,7 @@ func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (o Import) newKeyCheck(parameters map[string]string) *keyCheck {
 	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: cmp.Or(o.Now, time.Now().UnixMilli()),
-		unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
+		parameters: parameters, unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
 	if o.Format.NewCheck != nil {
 		k.value = o.Format.NewCheck(parameters)
 	}
@@ -90,23 +91,25 @@ func (k *keyCheck) key(e RDBEntry) error {
 	return nil
 }
 
-// loadable returns why the target could not load a value. A module type that this program lacks may come with the imported
-// libraries, or exist on the target.
+// loadable returns why the target could not load a value. A module type that this program lacks may come with a library, or exist on
+// the target.
 func (k *keyCheck) loadable(e RDBEntry) error {
-	err := k.value(e)
-	switch {
+	isModule := len(e.Payload) > 0 && e.Payload[0] == rdbModuleType
+	if isModule {
+		if err := k.checkDeclared(e); !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+	switch err := k.value(e); {
 	case err == nil && k.target != nil:
 		return k.target.check(e)
-	case !errors.Is(err, errors.ErrUnsupported) || e.Payload[0] != rdbModuleType:
+	case !isModule || !errors.Is(err, errors.ErrUnsupported):
 		return err
-	}
-	if err := k.libraries.decode(e.Payload); !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	if k.target != nil && k.target.probe(e) == nil {
+	case k.target != nil && k.target.probe(e) == nil:
 		return nil
+	default:
+		return fmt.Errorf("%w without a module that has rdb callbacks for it, on the target or in --module", err)
 	}
-	return err
 }
 
 func (k *keyCheck) refused(db int, key []byte, why error) error {
@@ -206,7 +209,7 @@ func (k *keyCheck) openRDB(ctx context.Context, path string, stores []string) (*
 	if stores != nil && k.Format.ConvertStores != nil {
 		err = k.convertStores(ctx, stores, f)
 	} else {
-		err = k.Format.ConvertAOF(ctx, path, f, k.refused)
+		err = k.Format.ConvertAOF(ctx, path, f, Modules{k.libraries.future(), k.libraries.deployed.Parameters}, k.refused)
 	}
 	if err != nil {
 		f.Close()

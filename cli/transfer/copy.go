@@ -108,7 +108,11 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if !t.evald && !o.SkipUnsupported { // another server may have types that evald lacks, so only it is asked
 		k.value = func(RDBEntry) error { return nil }
 	}
+	err = k.useModules(o.deployedOn(t.c))
 	t.close() // reading the source may outlast the target's idle timeout
+	if err != nil {
+		return nothingWritten(ctx, err)
+	}
 	var warnings bytes.Buffer
 	warnOfIndexes(&warnings, src) // and the source's
 	state.Functions = state.Functions || !o.wantsLibraries()

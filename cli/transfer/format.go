@@ -23,6 +23,11 @@ type RDBFormat struct {
 	// NewLoadCheck returns a CheckValue for a server that has the libraries of a FUNCTION DUMP payload, which may be nil.
 	// It fails if they do not load.
 	NewLoadCheck func(libraries []byte) (func(payload []byte) error, error)
+	// NewModuleCheck is NewCheck for the types that the libraries of a FUNCTION DUMP payload declare. It fails if they do not load.
+	// Without whole, it passes only the beginning of a large value through its load callback.
+	NewModuleCheck func(parameters map[string]string, libraries []byte, whole bool) (func(RDBEntry) error, error)
+	// ModuleCode returns the libraries of a FUNCTION DUMP payload that declare a module, and those that they require.
+	ModuleCode func(payload []byte) (sources []string, err error)
 	// ReadCode is the reverse of DumpCode.
 	ReadCode func(payload []byte) (sources []string, err error)
 	// Describe names the type of a value for a message, as in "a time series".
@@ -31,8 +36,8 @@ type RDBFormat struct {
 	OnlyEvaldReads func(payload []byte) bool
 	// String returns the value of a payload if that is a string.
 	String func(payload []byte) ([]byte, bool)
-	// ConvertAOF writes the data of append-only files as an RDB file, and reports the keys that it leaves out.
-	ConvertAOF func(ctx context.Context, path string, dst io.ReadWriteSeeker,
+	// ConvertAOF writes the data of append-only files as an RDB file, and reports the keys that it leaves out. The file lacks the modules.
+	ConvertAOF func(ctx context.Context, path string, dst io.ReadWriteSeeker, modules Modules,
 		unsupported func(db int, key []byte, why error) error) error
 	TempDir     string // for that file; "" is the system's
 	WriteValkey func(io.ReadWriteSeeker) RDBWriter

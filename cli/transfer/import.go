@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/respclient"
@@ -83,18 +84,22 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 		return nothingWritten(ctx, err)
 	}
 	var limits map[string]string
+	var deployed Modules
 	var unreachable error // what is wrong with the file is reported first
 	if o.To.Dial != nil {
 		var conn *respclient.Client
 		if conn, unreachable = o.To.Dial.Client(ctx, o.To.Addr); unreachable == nil {
-			limits = limitsOf(conn)
+			limits, deployed = limitsOf(conn), o.deployedOn(conn)
 			conn.Close() // the check may outlast the server's idle timeout
 		}
 	}
 	k := o.newKeyCheck(limits)
+	if err := k.useModules(deployed); err != nil {
+		return fail(err)
+	}
 	file, err := k.openRDB(ctx, path, stores)
 	if err != nil {
-		return fail(err)
+		return fail(errors.Join(err, unreachable)) // it may have the module that the file needs
 	}
 	defer file.Close()
 	f := &rdbFile{File: file, path: path, format: o.Format, progress: o.Progress}
@@ -112,6 +117,7 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	if events, known := limits["notify-keyspace-events"]; events != "" || !known {
 		f.format.String = nil // subscribers get "restore" for every key
 	}
+	runtime.GC() // the second pass can then use the memory that has held the largest value
 	return k.sendFile(ctx, f)
 }
 

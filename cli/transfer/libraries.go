@@ -4,7 +4,6 @@ package transfer
 // So a target that refuses one is left unchanged, and libraries may require each other in any order.
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -17,12 +16,13 @@ import (
 
 // importedLibraries are the libraries that an import is to write.
 type importedLibraries struct {
-	format  RDBFormat
-	sources []string
-	opaque  [][]byte                   // payloads, if the format has no ReadCode
-	load    func(payload []byte) error // decodes a value with their types; nil until it is needed
-	written int
-	skipped int
+	format   RDBFormat
+	sources  []string
+	opaque   [][]byte             // payloads, if the format has no ReadCode
+	deployed Modules              // on the target
+	check    func(RDBEntry) error // of values with the types of all these; nil until it is needed
+	written  int
+	skipped  int
 }
 
 // add takes a payload of FUNCTION DUMP.
@@ -32,22 +32,17 @@ func (l *importedLibraries) add(payload []byte) error {
 		return nil
 	}
 	sources, err := l.format.ReadCode(payload)
-	l.sources, l.load = append(l.sources, sources...), nil
+	l.addSources(sources)
 	return err
 }
 
-// decode checks a module's value whose type one of the libraries declares. For other types it returns an errors.ErrUnsupported.
-func (l *importedLibraries) decode(payload []byte) error {
-	if len(l.sources) == 0 || l.format.NewLoadCheck == nil {
-		return errors.ErrUnsupported
-	}
-	if l.load == nil {
-		var err error
-		if l.load, err = l.format.NewLoadCheck(l.format.DumpCode(l.sources)); err != nil { // they may need a library of the target
-			l.load = func([]byte) error { return errors.ErrUnsupported }
+// addSources leaves out a module that the target has already.
+func (l *importedLibraries) addSources(sources []string) {
+	for _, source := range sources {
+		if !slices.Contains(l.deployed.Sources, source) && !slices.Contains(l.sources, source) {
+			l.sources, l.check = append(l.sources, source), nil
 		}
 	}
-	return l.load(payload)
 }
 
 // notAboutCode matches the errors of FUNCTION RESTORE that are no reason to leave a library out.
@@ -83,7 +78,7 @@ func (l *importedLibraries) send(t *target, skip bool, log io.Writer) error {
 // sendEach writes the libraries that the target takes. It tries the others again while any succeeds, since they may require it.
 func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 	waiting := l.sources
-	l.sources, l.load = nil, nil // from now on the target knows which types exist
+	l.sources, l.deployed, l.check = nil, Modules{}, nil // from now on the target knows which types exist
 	for {
 		var refused, reasons []string
 		for _, source := range waiting {

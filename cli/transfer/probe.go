@@ -107,7 +107,11 @@ func (p *prober) probe(e RDBEntry) error {
 		_ = t.routeToShards(context.Background(), p.to) // if a shard is down, the import fails later
 		p.conn = t.c
 	}
-	_, err := p.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
+	p.conn.SendPayload([]string{"RESTORE", string(e.Key) + "\x00check", "1"}, e.Payload, []string{"ABSTTL"})
+	err := p.conn.Flush()
+	if err == nil {
+		err = p.conn.Discard()
+	}
 	if err != nil && !remote.Refused(err) {
 		p.close()
 		if reused { // it may have met the server's idle timeout

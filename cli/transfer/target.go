@@ -60,7 +60,7 @@ func (d subject) String() string {
 const (
 	// A pipeline is sent when it has this many commands or bytes.
 	pipelineCommands = 512
-	pipelineBytes    = 512 << 10
+	pipelineBytes    = respclient.LargePayload
 	// maxInFlight pipelines may await their replies, so that the target keeps working while its disk syncs. The window
 	// grows to this with the keys written, so that few keys follow an early refusal.
 	maxInFlight = 24
@@ -84,7 +84,7 @@ func (t *target) key(e RDBEntry) error {
 
 func (t *target) queueRestore(e RDBEntry) {
 	key := string(e.Key)
-	args := append(make([]string, 0, 8), "RESTORE", key, strconv.FormatInt(e.ExpireAt, 10), string(e.Payload))
+	args := make([]string, 0, 4)
 	if e.ExpireAt != 0 {
 		args = append(args, "ABSTTL")
 	}
@@ -97,7 +97,8 @@ func (t *target) queueRestore(e RDBEntry) {
 	if t.replace && !t.missing {
 		args = append(args, "REPLACE")
 	}
-	t.c.Send(args...)
+	// A payload that the client does not copy fills the pipeline, so it is sent before the next entry is read.
+	t.c.SendPayload([]string{"RESTORE", key, strconv.FormatInt(e.ExpireAt, 10)}, e.Payload, args)
 	t.waiting = append(t.waiting, subject{key: key, db: e.DB})
 }
 

@@ -43,6 +43,8 @@ type Import struct {
 	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
 	Now             int64  // Unix time of the target in ms, if its clock is not the real one
 
+	Modules []string // the code of modules that the values need. They are written like imported libraries
+
 	Adjust func(*RDBEntry) error // if set, File passes it each key before it is written
 
 	CheckOnly  bool   // File stops after the first pass

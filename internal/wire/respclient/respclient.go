@@ -27,7 +27,8 @@ func (e Error) Error() string { return string(e) }
 type Client struct {
 	conn net.Conn
 	buf  *bufio.Reader
-	out  []byte // requests not yet flushed
+	out  []byte   // requests not yet flushed
+	head [][]byte // what precedes out: large payloads, and the requests before each
 }
 
 // Network returns the arguments of net.Dial for an address. A path (or unix:path) is a Unix socket,
@@ -83,12 +84,43 @@ func (c *Client) Do(args ...string) (resp.Value, error) {
 // Send queues one command; Flush writes what is queued.
 func (c *Client) Send(args ...string) { c.out = AppendCommand(c.out, args...) }
 
+// LargePayload is the size from which SendPayload does not copy.
+const LargePayload = 512 << 10
+
+// SendPayload is Send for a command with one argument that may be large. The caller must not change a LargePayload until Flush.
+func (c *Client) SendPayload(before []string, payload []byte, after []string) {
+	c.out = AppendArray(c.out, len(before)+1+len(after))
+	for _, arg := range before {
+		c.out = AppendBulk(c.out, arg)
+	}
+	if len(payload) < LargePayload {
+		c.out = AppendBulk(c.out, payload)
+	} else {
+		c.head, c.out = append(c.head, fmt.Appendf(c.out, "$%d\r\n", len(payload)), payload), []byte("\r\n")
+	}
+	for _, arg := range after {
+		c.out = AppendBulk(c.out, arg)
+	}
+}
+
 // Queued returns the bytes waiting for Flush.
-func (c *Client) Queued() int { return len(c.out) }
+func (c *Client) Queued() int {
+	n := len(c.out)
+	for _, part := range c.head {
+		n += len(part)
+	}
+	return n
+}
 
 // Flush writes the queued commands.
-func (c *Client) Flush() error {
-	_, err := c.conn.Write(c.out)
+func (c *Client) Flush() (err error) {
+	for i := 0; i < len(c.head) && err == nil; i++ {
+		_, err = c.conn.Write(c.head[i])
+	}
+	if err == nil {
+		_, err = c.conn.Write(c.out)
+	}
+	c.head = nil
 	c.out = c.out[:0]
 	if err != nil {
 		return fmt.Errorf("write: %w", RootCause(err))

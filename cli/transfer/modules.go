@@ -1,0 +1,79 @@
+package transfer
+
+// This file has the modules of an import, which are usually ports of the source's C modules. They are deployed on the target, or come
+// with the import. This program runs them too: to check values, and to replay the commands of an append-only file.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/evald/evald/internal/wire/respclient"
+)
+
+// Modules are the libraries that declare modules, with those that they require.
+type Modules struct {
+	Sources    []string
+	Parameters map[string]string // the values on the target
+}
+
+// deployedOn returns the modules of a server. It returns none if the server does not show them.
+func (o Import) deployedOn(c *respclient.Client) (m Modules) {
+	payload, err := c.Do("FUNCTION", "DUMP") // a lost connection fails the next command too
+	if err != nil || o.Format.ModuleCode == nil {
+		return m
+	}
+	if m.Sources, _ = o.Format.ModuleCode(payload.Bytes()); len(m.Sources) == 0 { // after an error, the target is asked for each value
+		return m
+	}
+	m.Parameters = map[string]string{}
+	list, _ := c.Do("CONFIG", "GET", "*.*")
+	for name, value := range respclient.Fields(list) {
+		m.Parameters[name] = value.String()
+	}
+	return m
+}
+
+// useModules takes the modules of the target, and adds those that the user has named to the libraries that are to be written.
+func (k *keyCheck) useModules(deployed Modules) error {
+	k.libraries.deployed = deployed
+	if len(k.Modules) == 0 {
+		return nil
+	}
+	if k.Format.ModuleCode == nil {
+		return errors.New("--module is not available")
+	}
+	k.libraries.addSources(k.Modules)
+	modules, err := k.Format.ModuleCode(k.Format.DumpCode(k.libraries.future()))
+	if err != nil {
+		return fmt.Errorf("--module: %w", err)
+	}
+	for _, source := range k.Modules {
+		if !slices.Contains(modules, source) {
+			return fmt.Errorf("--module: library %s declares no module, and no module requires it", libraryNameOf(source))
+		}
+	}
+	return nil
+}
+
+// future returns the imported libraries, and the modules of the target that they do not replace.
+func (l *importedLibraries) future() []string {
+	kept := slices.DeleteFunc(slices.Clone(l.deployed.Sources), func(old string) bool {
+		return slices.ContainsFunc(l.sources, func(source string) bool { return libraryNameOf(source) == libraryNameOf(old) })
+	})
+	return append(kept, l.sources...)
+}
+
+// checkDeclared checks a module's value with the library that declares its type. For other types it returns errors.ErrUnsupported.
+func (k *keyCheck) checkDeclared(e RDBEntry) error {
+	l := &k.libraries
+	if l.check == nil {
+		l.check = func(RDBEntry) error { return errors.ErrUnsupported }
+		if sources := l.future(); len(sources) > 0 && k.Format.NewModuleCheck != nil {
+			if check, err := k.Format.NewModuleCheck(k.parameters, k.Format.DumpCode(sources), k.CheckOnly); err == nil {
+				l.check = check // after an error the target is asked: they may need one of its libraries
+			}
+		}
+	}
+	return l.check(e)
+}
