@@ -118,7 +118,8 @@ func (m *Migration) abandon(cause error) error {
 
 // unlinkCommand returns the command that makes a replica a primary. evald does not keep a part of a full sync.
 func (s *Server) unlinkCommand() []string {
-	if info, _ := s.info("default"); (survey{info: info}).isEvald() && (survey{info: info}).loading() {
+	info, _ := s.info("default")
+	if v := (survey{info: info}); v.isEvald() && v.loading() {
 		return []string{"REPLICAOF", "DISCARD", "SYNC"}
 	}
 	return []string{"REPLICAOF", "NO", "ONE"}

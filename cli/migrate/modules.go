@@ -3,7 +3,6 @@ package migrate
 // Modules. Redis has one in C, and evald has its port, a library. Replication carries neither: each stays on its server.
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -61,7 +60,7 @@ func (m *Migration) librarySets() (l librarySets, err error) {
 				delete(l.to, name)
 			}
 		}
-	case from.isEvald() && !to.isEvald():
+	case from.isEvald() && !to.isEvald() && len(l.from) > 0:
 		ports, failed := m.ports()
 		maps.DeleteFunc(l.from, func(name, _ string) bool { return ports[name] })
 		err = failed
@@ -197,4 +196,4 @@ func (r *report) checkLibraries() (drops bool, err error) {
 }
 
 // loading reports whether the server's data is incomplete, as it also is after a full sync that has failed midway.
-func (v survey) loading() bool { return cmp.Or(v.info["loading"], "0") != "0" }
+func (v survey) loading() bool { return v.info["loading"] == "1" }

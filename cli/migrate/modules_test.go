@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidwall/resp"
+
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting"
 )
@@ -71,5 +73,22 @@ func moduleCommands(specs string) func(*lab) {
 	return func(l *lab) {
 		l.from.replies["MODULE"], l.from.replies["COMMAND LIST"] = "*1\r\n"+array("name", "original"), array("setx", "getx")
 		l.to.replies["COMMAND INFO getx setx"] = "*2\r\n" + specs
+	}
+}
+
+func TestExpiryTimesOfACModule(t *testing.T) {
+	payload := resp.BytesValue(new(rdb.Writer).String([]byte("v")))
+	for _, tt := range []struct {
+		ported   bool
+		from, to int
+		differs  bool
+	}{{true, 5000, 6000, false}, {true, 6001, 5000, true}, {true, -1, 1, true}, {false, 5000, 5001, true}} {
+		side := func(at int) []resp.Value { return []resp.Value{resp.IntegerValue(at), payload, resp.NullValue()} }
+		list, err := (&verifier{ported: tt.ported}).differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) {
+			return side(tt.from), side(tt.to), nil
+		})
+		if err != nil || (len(list) > 0) != tt.differs {
+			t.Errorf("%+v: the differing keys are %q, %v", tt, list, err)
+		}
 	}
 }

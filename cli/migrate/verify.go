@@ -26,6 +26,10 @@ const (
 	retries     = 3
 	maxSuspects = 4096 // keys that wait for another comparison
 	shownKeys   = 10
+
+	// moduleExpirySlack is how many ms two expiry times may differ if the source has a C module. Such a module reads the clock again for
+	// its replicas, or sends them a relative time, also for keys of the core types.
+	moduleExpirySlack = 1000
 )
 
 type verifier struct {
@@ -37,6 +41,7 @@ type verifier struct {
 
 	codecs   engine.ModuleCodecs
 	deployed map[string]bool   // the types that libraries declare
+	ported   bool              // only one side has them
 	lossy    map[string]string // a key for each of them whose callbacks do not keep all fields
 }
 
@@ -158,11 +163,16 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 	var list []string
 	now := max(millis(from[2*len(keys)]), millis(to[2*len(keys)])) // what has expired on one side does not count
 	for i, key := range keys {
-		if from[2*i].Integer() == to[2*i].Integer() && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
+		fromExpiry, toExpiry := int64(from[2*i].Integer()), int64(to[2*i].Integer())
+		if v.ported && min(fromExpiry, toExpiry) > 0 && max(fromExpiry-toExpiry, toExpiry-fromExpiry) <= moduleExpirySlack {
+			fromExpiry = min(fromExpiry, toExpiry)
+			toExpiry = fromExpiry
+		}
+		if fromExpiry == toExpiry && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
 			continue
 		}
-		a, err := v.digest(key, from[2*i], from[2*i+1], now)
-		b, failed := v.digest(key, to[2*i], to[2*i+1], now)
+		a, err := v.digest(key, from[2*i+1].Bytes(), fromExpiry, now)
+		b, failed := v.digest(key, to[2*i+1].Bytes(), toExpiry, now)
 		if err := cmp.Or(err, failed); err != nil {
 			return nil, fmt.Errorf("key %.80q: %w", key, err)
 		}
@@ -197,30 +207,31 @@ func (v *verifier) libraries() error {
 }
 
 // findCodecs gets the codecs of the bundled modules, and of those that are deployed on whichever side is an evald.
-func (v *verifier) findCodecs() error {
-	if v.Codecs == nil {
-		return nil
-	}
-	var libraries []byte
+func (v *verifier) findCodecs() (err error) {
+	var declaring []*Server
 	for _, s := range []*Server{v.To, v.From} {
 		info, err := s.info("modules")
 		if err != nil {
 			return err
 		}
 		for field := range info {
-			if name, ok := strings.CutPrefix(field, "type_"); ok && libraries == nil {
-				v.deployed[name] = true
+			if name, ok := strings.CutPrefix(field, "type_"); ok {
+				v.deployed[name], declaring = true, append(declaring, s)
 			}
-		}
-		if len(v.deployed) > 0 && libraries == nil {
-			payload, err := s.do("FUNCTION", "DUMP")
-			if err != nil {
-				return err
-			}
-			libraries = payload.Bytes()
 		}
 	}
-	var err error
+	declaring = slices.Compact(declaring)
+	if v.ported = len(declaring) == 1; v.Codecs == nil {
+		return nil
+	}
+	var libraries []byte
+	if len(declaring) > 0 {
+		payload, err := declaring[0].do("FUNCTION", "DUMP")
+		if err != nil {
+			return err
+		}
+		libraries = payload.Bytes()
+	}
 	if v.codecs, err = v.Codecs(libraries); err != nil {
 		return fmt.Errorf("load the modules, to compare their values: %w", err)
 	}
@@ -228,13 +239,12 @@ func (v *verifier) findCodecs() error {
 }
 
 // digest hashes a key of one side. A module that drops a field when it loads a value would make both sides look equal, so it notes that.
-func (v *verifier) digest(key string, expireAt, payload resp.Value, now int64) (string, error) {
-	name, _, _ := rdb.ModuleType(payload.Bytes())
-	at := int64(expireAt.Integer())
+func (v *verifier) digest(key string, payload []byte, at, now int64) (string, error) {
+	name, _, _ := rdb.ModuleType(payload)
 	if !v.deployed[name] || v.codecs[name].Read == nil || at > 0 && at <= now {
-		return digest(v.codecs, payload.Bytes(), at, now)
+		return digest(v.codecs, payload, at, now)
 	}
-	saved, lossless, err := resave(v.codecs[name], payload.Bytes())
+	saved, lossless, err := resave(v.codecs[name], payload)
 	if _, known := v.lossy[name]; err == nil && !lossless && !known {
 		v.lossy[name] = key
 	}
