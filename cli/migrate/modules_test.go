@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tidwall/resp"
 
@@ -77,18 +78,26 @@ func moduleCommands(specs string) func(*lab) {
 }
 
 func TestExpiryTimesOfACModule(t *testing.T) {
-	payload := resp.BytesValue(new(rdb.Writer).String([]byte("v")))
+	payload, m := resp.BytesValue(new(rdb.Writer).String([]byte("v"))), &newLab().Migration
 	for _, tt := range []struct {
-		ported   bool
+		port     *Server
 		from, to int
 		differs  bool
-	}{{true, 5000, 6000, false}, {true, 6001, 5000, true}, {true, -1, 1, true}, {false, 5000, 5001, true}} {
+		lateBy   time.Duration
+	}{
+		{nil, 5000, 5001, true, 0},
+		{m.To, 6000, 5000, false, 0},
+		{m.To, 6001, 5000, true, 0},
+		{m.To, 5000, 9000, false, 4 * time.Second},
+		{m.To, -1, 1, true, 0},
+		{m.From, 9000, 5000, false, 4 * time.Second},
+		{m.From, 5000, 9000, true, 0},
+	} {
 		side := func(at int) []resp.Value { return []resp.Value{resp.IntegerValue(at), payload, resp.NullValue()} }
-		list, err := (&verifier{ported: tt.ported}).differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) {
-			return side(tt.from), side(tt.to), nil
-		})
-		if err != nil || (len(list) > 0) != tt.differs {
-			t.Errorf("%+v: the differing keys are %q, %v", tt, list, err)
+		v := &verifier{Migration: m, port: tt.port, settling: true}
+		list, err := v.differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) { return side(tt.from), side(tt.to), nil })
+		if err != nil || (len(list) > 0) != tt.differs || v.lateBy != tt.lateBy {
+			t.Errorf("%+v: the differing keys are %q, late by %v, %v", tt, list, v.lateBy, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,10 +27,7 @@ const (
 	retries     = 3
 	maxSuspects = 4096 // keys that wait for another comparison
 	shownKeys   = 10
-
-	// moduleExpirySlack is how many ms two expiry times may differ if the source has a C module. Such a module reads the clock again for
-	// its replicas, or sends them a relative time, also for keys of the core types.
-	moduleExpirySlack = 1000
+	expirySlack = 1000 // ms, see alignExpiry
 )
 
 type verifier struct {
@@ -41,8 +39,11 @@ type verifier struct {
 
 	codecs   engine.ModuleCodecs
 	deployed map[string]bool   // the types that libraries declare
-	ported   bool              // only one side has them
+	port     *Server           // the side that has them, if the other does not
 	lossy    map[string]string // a key for each of them whose callbacks do not keep all fields
+	settling bool              // the keys are being compared again
+	lateKey  string            // the key whose expiry is furthest behind on the side of the port
+	lateBy   time.Duration
 }
 
 // Verify compares the value and the expiry of every key of both servers, and their libraries.
@@ -59,7 +60,7 @@ func (m *Migration) Verify(ctx context.Context) error {
 			return fmt.Errorf("verify database %d: %w", v.db, err)
 		}
 	}
-	if err := cmp.Or(v.checkLosses(), v.libraries()); err != nil {
+	if err := cmp.Or(v.checkPorts(), v.libraries()); err != nil {
 		return err
 	}
 	if err := v.jobs(ctx); err != nil {
@@ -111,6 +112,8 @@ func (v *verifier) extra(keys []string) (list []string, err error) {
 
 // settle clears the suspects, or names those that really differ.
 func (v *verifier) settle(ctx context.Context) (err error) {
+	v.settling = true
+	defer func() { v.settling = false }()
 	paused := func(commands [][]string) (from, to []resp.Value, err error) { return v.readPaused(ctx, commands) }
 	for keys := range slices.Chunk(v.suspects, pageKeys) {
 		for round := 0; len(keys) > 0; round++ {
@@ -163,11 +166,7 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 	var list []string
 	now := max(millis(from[2*len(keys)]), millis(to[2*len(keys)])) // what has expired on one side does not count
 	for i, key := range keys {
-		fromExpiry, toExpiry := int64(from[2*i].Integer()), int64(to[2*i].Integer())
-		if v.ported && min(fromExpiry, toExpiry) > 0 && max(fromExpiry-toExpiry, toExpiry-fromExpiry) <= moduleExpirySlack {
-			fromExpiry = min(fromExpiry, toExpiry)
-			toExpiry = fromExpiry
-		}
+		fromExpiry, toExpiry := v.alignExpiry(key, int64(from[2*i].Integer()), int64(to[2*i].Integer()))
 		if fromExpiry == toExpiry && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
 			continue
 		}
@@ -181,6 +180,22 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 		}
 	}
 	return list, nil
+}
+
+// alignExpiry makes two expiry times equal if a C module explains their difference, which it can also for keys of the core types. It may
+// read the clock again for its replicas. Or it sends them a relative time, so that the key lives longer there by the lag of that moment.
+func (v *verifier) alignExpiry(key string, from, to int64) (int64, int64) {
+	late := to - from
+	if v.port == v.From {
+		late = -late
+	}
+	if v.port == nil || min(from, to) <= 0 || late < -expirySlack || late > expirySlack && !v.settling {
+		return from, to
+	}
+	if by := time.Duration(min(late, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond; late > expirySlack && by > v.lateBy {
+		v.lateKey, v.lateBy = key, by
+	}
+	return min(from, to), min(from, to)
 }
 
 // withoutFooter drops the version and the checksum of a payload, which differ between servers.
@@ -221,7 +236,10 @@ func (v *verifier) findCodecs() (err error) {
 		}
 	}
 	declaring = slices.Compact(declaring)
-	if v.ported = len(declaring) == 1; v.Codecs == nil {
+	if len(declaring) == 1 {
+		v.port = declaring[0]
+	}
+	if v.Codecs == nil {
 		return nil
 	}
 	var libraries []byte
@@ -251,8 +269,11 @@ func (v *verifier) digest(key string, payload []byte, at, now int64) (string, er
 	return fmt.Sprint(at, sha256.Sum256(saved)), err
 }
 
-func (v *verifier) checkLosses() error {
+// checkPorts reports what the comparison has noticed about the modules.
+func (v *verifier) checkPorts() error {
 	r := report{Migration: v.Migration}
+	r.warning(v.lateBy > 0, "keys expire up to %v later on evald, such as %.80q. That is expected if the C module replicates relative times, "+
+		"and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
 	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {
 		r.risk(true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
 	}
