@@ -36,6 +36,7 @@ module.command{syntax = 'PILEADD key item', callback = function(key, item)
   if item == 'bad' then return {err = 'ERR bad item'} end
   return (Pile.open(key) or Pile.create(key)):map(1):set(prefix() .. item, '') and one
 end}
+module.command{syntax = 'PILEOWNED key', flags = {'run-as-owner'}, callback = function() return one end}
 module.command{syntax = 'PILELIST key', flags = {'no-writes'}, callback = function(key) return (Pile.open(key):map(1):range()) end}`
 )
 
@@ -222,6 +223,7 @@ func TestImportOfCommandsThroughAPort(t *testing.T) {
 	wantImport(t, "ERR bad item; nothing was written", "--to", deployed.addr, log("bad"))
 	wantImport(t, "2 keys and 3 function libraries written", "--to", empty.addr, log("b"), "--module", port, "--module", helper)
 	wantImport(t, "2 keys and 1 function libraries written", "--to", deployed.addr, "--module", port, log("b"))
+	empty.do("PILEOWNED", "k")
 	for s, want := range map[importServer]string{empty: "[a pb]", deployed: "[a qb]"} {
 		if got, names := s.do("PILELIST", "k"), s.libraryNames(); got != want || names != "pile pilehelper theirs" {
 			t.Errorf("the value is %s with the libraries %q, want %s", got, names, want)

@@ -129,7 +129,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(ctx, err)
 	}
-	if err = k.libraries.send(t, o.SkipUnsupported, o.Err); err == nil {
+	if err = k.sendLibraries(t); err == nil {
 		state.Functions = true
 		err = k.copyAll(ctx, src, t, &state)
 	}

@@ -139,7 +139,7 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	if err := t.routeToShards(ctx, k.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
-	if err := k.libraries.send(t, k.SkipUnsupported, k.Err); err != nil {
+	if err := k.sendLibraries(t); err != nil {
 		return t.stopped(ctx, err)
 	}
 	if k.libraries.skipped > 0 { // their types are missing too

@@ -56,6 +56,22 @@ func (k *keyCheck) useModules(deployed Modules) error {
 	return nil
 }
 
+// sendLibraries writes the libraries. It then loads those of --module as a deployment does, because FUNCTION RESTORE gives the commands
+// with the flag run-as-owner no owner.
+func (k *keyCheck) sendLibraries(t *target) error {
+	named := slices.DeleteFunc(slices.Clone(k.Modules), func(source string) bool { return !slices.Contains(k.libraries.sources, source) })
+	if err := k.libraries.send(t, k.SkipUnsupported, k.Err); err != nil {
+		return err
+	}
+	for _, source := range named {
+		_, err := t.c.Do("FUNCTION", "LOAD", "REPLACE", source)
+		if err != nil && !(k.libraries.skipped > 0 && refusesCode(err)) {
+			return t.refusedFunctions(err)
+		}
+	}
+	return nil
+}
+
 // future returns the imported libraries, and the modules of the target that they do not replace.
 func (l *importedLibraries) future() []string {
 	kept := slices.DeleteFunc(slices.Clone(l.deployed.Sources), func(old string) bool {
