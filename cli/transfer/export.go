@@ -103,7 +103,11 @@ func (x *exporter) functions(w RDBWriter) error {
 		return err
 	}
 	if x.src.shards[0].evald && x.Format.NewLoadCheck != nil {
-		if x.check, err = x.Format.NewLoadCheck(payload); err != nil {
+		libraries := payload
+		if sources := remote.LoadedSources(x.src.shards[0].c.Do); len(sources) > 0 {
+			libraries = x.Format.DumpCode(sources)
+		}
+		if x.check, err = x.Format.NewLoadCheck(libraries); err != nil {
 			return fmt.Errorf("the file could not be loaded: %w", err)
 		}
 	}
