@@ -63,7 +63,8 @@ func (ms *modules) publish(bundle func() Bundle) {
 	for _, lib := range libs {
 		m := lib.module
 		if !slices.ContainsFunc(table.Modules(), func(o command.Module) bool { return o.Name == m.Name }) {
-			table.AddModule(command.Module{Name: m.Name, Version: m.Version})
+			f := cmp.Or(ms.loader.file(lib.name), &ModuleFile{})
+			table.AddModule(command.Module{Name: m.Name, Version: m.Version, Path: f.Path, Args: f.Args})
 			ms.listed = append(ms.listed, m.Name)
 		}
 		for _, t := range m.Types {

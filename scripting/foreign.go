@@ -8,13 +8,17 @@ import (
 	"github.com/evald/evald/engine/rdb"
 )
 
-// ownLibraries returns the names of the libraries that the sender of the running command cannot hold. It is empty for a client or an evald.
+// ownLibraries returns the names of the libraries that the sender of the running command cannot hold. For a client or an evald, those are
+// only the modules of loadmodule lines.
 func (ld *loader) ownLibraries() map[string]bool {
-	from := ld.opt.KS.ReplayedFrom
-	if from == nil {
-		return nil
+	from, own := ld.opt.KS.ReplayedFrom, map[string]bool{}
+	for name, lib := range ld.libs.byName {
+		own[name] = lib.fromFile()
 	}
-	own, plain := map[string]bool{}, plainRuntime(*from)
+	if from == nil {
+		return own
+	}
+	plain := plainRuntime(*from)
 	for name, lib := range ld.libs.byName {
 		if lib.module != nil || plain.loader.loadPlain(lib.source) != nil {
 			own[name] = true

@@ -213,15 +213,20 @@ func (ld *loader) functionDelete(c *command.Ctx) error {
 	if by := ld.libs.dependents(name); len(by) > 0 {
 		return errNeeded(name, by)
 	}
-	err := ld.editDurably(func() ([]string, error) {
-		ld.libs.remove(name)
-		return []string{name}, nil
-	})
-	if err != nil {
-		return err
+	if ld.file(name) == nil || !c.KS.Replaying { // a primary's command does not concern this node's file
+		if err := ld.deleteLibrary(name); err != nil {
+			return err
+		}
 	}
 	c.Reply.Status("OK")
 	return nil
+}
+
+func (ld *loader) deleteLibrary(name string) error {
+	return ld.editDurably(func() ([]string, error) {
+		ld.libs.remove(name)
+		return []string{name}, nil
+	})
 }
 
 func (ld *loader) functionFlush(c *command.Ctx) error {
@@ -262,7 +267,7 @@ func (r *Runtime) DumpLibraries() []byte { return r.loader.dump() }
 
 func (ld *loader) dump() []byte {
 	return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
-		for _, lib := range ld.libs.all() {
+		for _, lib := range ld.libs.deployed() {
 			if lib.failed == nil && !yield([]byte(lib.source)) {
 				return
 			}
@@ -318,7 +323,7 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 
 // functionList describes libraries. FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] [ALL]
 //
-// ALL, an extension, adds the bundled libraries, and fields that clients of Redis do not know.
+// ALL, an extension, adds the bundled libraries and those of loadmodule, and fields that clients of Redis do not know.
 func (ld *loader) functionList(c *command.Ctx) error {
 	var pattern []byte
 	withCode, all := false, false
@@ -338,9 +343,9 @@ func (ld *loader) functionList(c *command.Ctx) error {
 			return command.Error("ERR Unknown argument " + string(c.Args[i]))
 		}
 	}
-	list := ld.libs.all()
+	list := ld.libs.deployed()
 	if all {
-		list = append(list, ld.bundle().libraries...)
+		list = append(ld.libs.all(), ld.bundle().libraries...)
 	}
 	if pattern != nil {
 		list = slices.DeleteFunc(list, func(l *library) bool { return !glob.MatchFold(pattern, []byte(l.name)) })
@@ -437,7 +442,7 @@ func replyLibrary(out command.Reply, lib *library, withCode bool) {
 	}
 	if withCode {
 		out.BulkString("library_code")
-		out.BulkString(lib.source)
+		out.BulkString(lib.text())
 	}
 }
 
@@ -471,10 +476,11 @@ func (r *Runtime) functionStats(c *command.Ctx) error {
 	c.Reply.Map(1)
 	c.Reply.BulkString("LUA")
 	c.Reply.Map(2)
+	libraries, functions := r.libs.countDeployed()
 	c.Reply.BulkString("libraries_count")
-	c.Reply.Int(int64(len(r.libs.byName)))
+	c.Reply.Int(int64(libraries))
 	c.Reply.BulkString("functions_count")
-	c.Reply.Int(int64(len(r.libs.functions)))
+	c.Reply.Int(int64(functions))
 	return nil
 }
 

@@ -26,13 +26,12 @@ func (r *Runtime) Info() Info {
 		Scripts:        len(r.scripts.bySHA),
 		ScriptBytes:    r.scripts.bytes,
 		EvictedScripts: r.scripts.evicted,
-		Libraries:      len(r.libs.byName),
-		Functions:      len(r.libs.functions),
 		Commands:       len(r.libs.commands),
 		Compiler:       r.state.CompilerInfo(),
 
 		BundledLibraries: len(r.loader.bundle().libraries), BundledFunctions: len(r.loader.bundle().functions),
 	}
+	in.Libraries, in.Functions = r.libs.countDeployed()
 	for _, list := range r.libs.versions {
 		in.Versions += len(list)
 		for _, v := range list {

@@ -239,6 +239,9 @@ func (ld *loader) editDurably(change func() (changed []string, err error)) error
 	defer func() { ld.inCommand = false }()
 	return ld.edit(func() error {
 		changed, err := change()
+		if err == nil {
+			err = ld.checkFiles()
+		}
 		if err == nil && ld.opt.Triggers != nil {
 			err = ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded)
 		}

@@ -23,6 +23,9 @@ type loader struct {
 	registered map[string]*customCommand // in the command table; differs from libs.commands during an edit
 	loadEnv    *lua.Table                // the globals of top-level code
 
+	files        []ModuleFile // of this node's loadmodule lines
+	deploysFiles bool         // the running edit does
+
 	// The state of a load.
 	stored    map[string]string // sources by name that are yet to be loaded
 	halted    []string          // libraries that wait for one that they require
@@ -95,6 +98,13 @@ func (r *Runtime) LoadLibraries(sources []string) error {
 // addLibraries adds libraries within an edit, and returns their names. With replace, they may take the place of others of the
 // same name, whose dependents are then reloaded. The error names the library that does not load.
 func (ld *loader) addLibraries(sources []string, replace bool) (names []string, err error) {
+	sources, leftOut := ld.withoutFiles(sources)
+	names, err = ld.addSources(sources, replace)
+	return append(names, leftOut...), err
+}
+
+// addSources is addLibraries for sources as they are stored.
+func (ld *loader) addSources(sources []string, replace bool) (names []string, err error) {
 	ld.stored = map[string]string{}
 	for _, src := range sources {
 		name, _, err := parseLibrary(src)
@@ -118,7 +128,7 @@ func (ld *loader) addLibraries(sources []string, replace bool) (names []string, 
 		ld.libs.remove(name)
 	}
 	l := loadBatch{loader: ld, limits: func(name string) loadLimits {
-		if given[name] == "" || ld.libs.known(name, given[name]) != nil {
+		if given[name] == "" || isFromFile(given[name]) || ld.libs.known(name, given[name]) != nil {
 			return ld.limits().accepted()
 		}
 		return ld.limits()

@@ -99,7 +99,10 @@ const (
 )
 
 // Loaded loads the stored libraries, once every row has been read.
-func (r *Runtime) Loaded() { r.Changed() }
+func (r *Runtime) Loaded() {
+	r.closeModuleFiles()
+	r.Changed()
+}
 
 // Changed applies the library rows that have been read since its last call. It also reloads their dependents, and retries
 // the quarantined libraries.
@@ -148,7 +151,7 @@ func (r *Runtime) ForgetState() {
 
 // SetAside is a stored script or library that the server's start could not load.
 type SetAside struct {
-	Kind, Name string // "script" and its SHA1, or "library" and its name
+	Kind, Name string // "script" and its SHA1, "library" and its name, or "loadmodule" and a file or library
 	Reason     string
 }
 
@@ -164,7 +167,7 @@ func (r *Runtime) SetAside() (list []SetAside) {
 	for _, sha := range slices.Sorted(maps.Keys(r.scripts.aside)) {
 		add("script", sha, r.scripts.aside[sha])
 	}
-	return list
+	return append(list, r.loader.filesAside()...)
 }
 
 // touchScript records that the row of a script is to be written or removed.

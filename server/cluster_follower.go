@@ -97,7 +97,10 @@ func (s *Server) becomeLeader() {
 	if s.shards.Enabled() {
 		s.shards.Lead()
 	} else {
-		s.ownUnit(func() { s.acl.Reconcile(true) })
+		s.ownUnit(func() {
+			deployAsLeader(s.scripts, s.opts.Log)
+			s.acl.Reconcile(true)
+		})
 	}
 	s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 }

@@ -31,6 +31,7 @@ type configCommands struct {
 	acl        *accounts
 	configFile string
 	sources    *config.Sources
+	modules    moduleFiles
 	indexes    *search.Catalog
 	live       *liveQueries
 	member     *member

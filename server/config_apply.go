@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,7 +36,7 @@ func (o *Options) Parameters() (*config.Table, error) {
 			continue
 		}
 		if v.Name == "loadmodule" {
-			bad = errors.Join(bad, loadModule(v, Commands(), t, slog.New(slog.DiscardHandler)))
+			bad = errors.Join(bad, o.modules.give(v, Commands(), t, slog.New(slog.DiscardHandler)))
 			continue
 		}
 		bad = errors.Join(bad, t.Give(v))
@@ -60,7 +61,10 @@ func checkDirectives(given []config.Setting, t *config.Table) (bad error) {
 			bad = errors.Join(bad, s.renames.add(v))
 		}
 	}
-	return errors.Join(bad, s.renames.apply(s.table), s.acl.LoadUserLines())
+	if bad = errors.Join(bad, s.renames.apply(s.table)); slices.ContainsFunc(given, namesLua) {
+		return bad // the table lacks the commands that the rules may name
+	}
+	return errors.Join(bad, s.acl.LoadUserLines())
 }
 
 // table returns every parameter at its default.
@@ -111,7 +115,7 @@ func (s *Server) configure() (err error) {
 		case "rename-command":
 			set = s.renames.add
 		case "loadmodule":
-			set = func(v config.Setting) error { return loadModule(v, Commands(), s.config, s.opts.Log) }
+			set = func(v config.Setting) error { return s.opts.modules.give(v, Commands(), s.config, s.opts.Log) }
 		}
 		err = errors.Join(err, set(v))
 	}
@@ -171,7 +175,9 @@ func (o *Options) startSettings() (_ *config.Sources, bad error) {
 	for _, words := range o.Arguments {
 		option(words[0], words[1:]...)
 	}
-	return sources, bad
+	var unread error
+	o.modules, unread = readModuleFiles(sources.Settings())
+	return sources, errors.Join(bad, unread)
 }
 
 // databases returns how many databases the settings ask for. The keyspace must know it before there is a

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/textfile"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"
 )
@@ -44,13 +45,21 @@ func (cc *configCommands) rewriteFile(path string) (err error) {
 		// The store has the clients' password. Another value would count as a change at this node's next start, and may be the secret.
 		p.Rewritten = &p.Start
 	}
+	named := map[*scripting.ModuleFile]bool{}
 	draft := cc.sources.Edit(string(old), func(t *config.Table, v config.Setting) error {
 		if v.Name == "loadmodule" {
-			return loadModule(v, cc.env.Table, t, slog.New(slog.DiscardHandler))
+			named[cc.modules.find(v)] = true
+			return cc.modules.give(v, cc.env.Table, t, slog.New(slog.DiscardHandler))
 		}
 		return t.Give(v)
 	})
-	text, err := draft.Text(cc.config, append(cc.renames.without(draft.Renames).lines(), cc.acl.UserLines(draft)...))
+	var modules []string // those of options. Their arguments become the lines of parameters
+	for i, f := range cc.modules.list {
+		if !named[&cc.modules.list[i]] {
+			modules = append(modules, "loadmodule "+config.Quote(f.Path)+"\n")
+		}
+	}
+	text, err := draft.Text(cc.config, slices.Concat(modules, cc.renames.without(draft.Renames).lines(), cc.acl.UserLines(draft)))
 	if err == nil {
 		cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
 	}

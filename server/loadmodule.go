@@ -1,8 +1,10 @@
 package server
 
-// The loadmodule lines of a configuration. They are read at start, and no file is ever loaded.
+// The loadmodule lines of a configuration. They are read at start. A Lua file is loaded (scripting/modulefile.go), and a C module never.
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -10,15 +12,188 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/server/config"
 )
 
-// loadModule accepts a loadmodule line if a bundled module replaces that file, or if there is a reason to ignore it.
-func loadModule(line config.Setting, table *command.Table, params *config.Table, log *slog.Logger) error {
-	words := line.Words
-	if len(words) == 1 && line.Where == config.Option {
-		words = strings.Fields(words[0])
+// moduleFiles are the Lua files of the loadmodule lines. A process reads them once.
+type moduleFiles struct {
+	list   []scripting.ModuleFile // with absolute paths
+	byWord map[string]int         // their indexes, by the names in the lines
+}
+
+// moduleWords returns the file and the arguments of a line.
+func moduleWords(line config.Setting) []string {
+	if len(line.Words) != 1 || line.Where != config.Option {
+		return line.Words
 	}
+	words := line.Arguments()
+	if len(words) > 1 && !project.IsLua(words[0]) && project.IsLua(line.Words[0]) { // a path with spaces
+		return line.Words
+	}
+	return words
+}
+
+// namesLua reports whether a setting is a loadmodule line with a Lua file.
+func namesLua(line config.Setting) bool {
+	if line.Name != "loadmodule" {
+		return false
+	}
+	words := moduleWords(line)
+	return len(words) > 0 && project.IsLua(words[0])
+}
+
+// readModuleFiles reads the Lua files that the settings name. An error comes with the good files.
+func readModuleFiles(given []config.Setting) (files moduleFiles, bad error) {
+	files.byWord = map[string]int{}
+	for _, line := range given {
+		if !namesLua(line) {
+			continue
+		}
+		words := moduleWords(line)
+		i, err := files.read(line.Locate(words[0]))
+		if err != nil {
+			bad = errors.Join(bad, fmt.Errorf("%s: loadmodule: %w", line.Where, err))
+			continue
+		}
+		files.byWord[words[0]], files.list[i].Args = i, append(files.list[i].Args, words[1:]...)
+	}
+	return files, bad
+}
+
+// read adds a file, and returns its index. An option may repeat one that the configuration file names.
+func (files *moduleFiles) read(path string) (_ int, err error) {
+	if path, err = filepath.Abs(path); err != nil {
+		return 0, err
+	}
+	if i := slices.IndexFunc(files.list, func(f scripting.ModuleFile) bool { return f.Path == path }); i >= 0 {
+		return i, nil
+	}
+	_, file, err := project.ReadFile(path)
+	if err != nil {
+		return 0, err
+	} else if project.LibraryName(file.Source) == "" {
+		return 0, fmt.Errorf("%s is no library: its first line must be #!lua name=NAME", path)
+	}
+	f, err := scripting.ReadModuleFile(scripting.ModuleFile{Path: path, Source: file.Source}, files.list, sharedBundle)
+	if err == nil {
+		files.list = append(files.list, f)
+		return len(files.list) - 1, nil
+	}
+	if at, _, ok := project.Locate(file.Path, file.Source, err.Error()); ok {
+		return 0, fmt.Errorf("%s does not load: %s", path, file.Relocate(at))
+	}
+	return 0, fmt.Errorf("%s: %s", path, strings.TrimPrefix(err.Error(), "ERR "))
+}
+
+// ModuleLines returns the Arguments with which another server loads the same Lua modules. Call Parameters first.
+func (o *Options) ModuleLines() (lines [][]string) {
+	for _, f := range o.modules.list {
+		lines = append(lines, append([]string{"loadmodule", f.Path}, f.Args...))
+	}
+	return lines
+}
+
+// find returns the file of a loadmodule line, or nil if this process has not read it.
+func (files moduleFiles) find(line config.Setting) *scripting.ModuleFile {
+	if !namesLua(line) {
+		return nil
+	}
+	word := moduleWords(line)[0]
+	i, ok := files.byWord[word]
+	if !ok { // CONFIG REWRITE has added the line
+		i = slices.IndexFunc(files.list, func(f scripting.ModuleFile) bool { return f.Path == word })
+	}
+	if i < 0 {
+		return nil
+	}
+	return &files.list[i]
+}
+
+// give sets the parameters that the arguments of a loadmodule line stand for. It skips a Lua file that has not been read.
+func (files moduleFiles) give(line config.Setting, table *command.Table, params *config.Table, log *slog.Logger) error {
+	if !namesLua(line) {
+		return replaceModule(line, table, params, log)
+	}
+	f := files.find(line)
+	if f == nil {
+		return nil
+	}
+	for pair := range slices.Chunk(moduleWords(line)[1:], 2) {
+		p, err := declaredParameter(f, pair[0])
+		if err == nil && len(pair) == 1 {
+			err = fmt.Errorf("%s needs a value", pair[0])
+		}
+		if err != nil {
+			return fmt.Errorf("%s: loadmodule: %w", line.Where, err)
+		}
+		value := pair[1]
+		if p.Check(value) != nil && p.Check(yesOrNo(value)) == nil {
+			value = yesOrNo(value)
+		}
+		if err := p.Check(value); err != nil {
+			return fmt.Errorf("%s: loadmodule: %s: %w", line.Where, pair[0], err)
+		}
+		if err := params.Give(config.Setting{Name: p.Name, Words: []string{value}, Where: line.Where}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declaredParameter returns the parameter that an argument names, as MAX_SIZE names ring.max-size.
+func declaredParameter(f *scripting.ModuleFile, argument string) (command.ModuleParameter, error) {
+	var names []string
+	for _, p := range f.Parameters {
+		names = append(names, p.Name[len(f.Module)+1:])
+	}
+	i := slices.Index(names, strings.ToLower(argument))
+	if i < 0 {
+		i = slices.IndexFunc(names, func(name string) bool { return letters(name) == letters(argument) })
+	}
+	if i < 0 {
+		return command.ModuleParameter{}, fmt.Errorf("the module %s has no argument %s; it has %s", f.Module, argument,
+			cmp.Or(strings.Join(names, ", "), "none"))
+	}
+	return f.Parameters[i], nil
+}
+
+func letters(name string) string {
+	return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name))
+}
+
+// yesOrNo converts the words with which C modules take booleans.
+func yesOrNo(value string) string {
+	return strings.NewReplacer("true", "yes", "1", "yes", "false", "no", "0", "no").Replace(strings.ToLower(value))
+}
+
+// deployModuleFiles deploys the files of a server that shares its libraries with no other.
+func (s *Server) deployModuleFiles() (err error) {
+	if !s.member.sharesUsers() { // otherwise the leader does this
+		s.ownUnit(func() { err = deployFiles(s.scripts, true, s.opts.Log) })
+	}
+	return err
+}
+
+func deployFiles(scripts *scripting.Runtime, alone bool, log *slog.Logger) error {
+	paths, err := scripts.DeployModuleFiles(alone)
+	for _, path := range paths {
+		log.Info("Deployed a new or changed module file", "file", path)
+	}
+	return err
+}
+
+// deployAsLeader runs in a unit when this node begins to lead a group or shard 0.
+func deployAsLeader(scripts *scripting.Runtime, log *slog.Logger) {
+	if err := deployFiles(scripts, false, log); err != nil {
+		log.Error("A changed module file is refused, and the stored module stays", "error", err)
+	}
+}
+
+// replaceModule accepts a loadmodule line if a bundled module replaces that file, or if there is a reason to ignore it.
+func replaceModule(line config.Setting, table *command.Table, params *config.Table, log *slog.Logger) error {
+	words := moduleWords(line)
 	if len(words) == 0 {
 		return fmt.Errorf("%s: loadmodule: wrong number of arguments", line.Where)
 	}
@@ -33,7 +208,7 @@ func loadModule(line config.Setting, table *command.Table, params *config.Table,
 	})
 	if i < 0 {
 		return fmt.Errorf("%s: loadmodule: native modules are not supported, and nothing built in replaces %s: "+
-			"write the module in Lua, see docs/build/modules.md", line.Where, words[0])
+			"port it to Lua and name that file, see docs/build/replace-a-module.md", line.Where, words[0])
 	}
 	if err := giveArguments(modules[i], words[1:], line.Where, params, log); err != nil {
 		return err
@@ -80,7 +255,7 @@ func giveArguments(m command.Module, args []string, where string, params *config
 			continue
 		}
 		if _, isBool := params.Find(name).Value.(config.Bool); isBool {
-			value[0] = strings.NewReplacer("true", "yes", "1", "yes", "false", "no", "0", "no").Replace(strings.ToLower(value[0]))
+			value[0] = yesOrNo(value[0])
 		}
 		if err := params.Give(config.Setting{Name: name, Words: value, Where: where}); err != nil {
 			return err
@@ -91,9 +266,8 @@ func giveArguments(m command.Module, args []string, where string, params *config
 
 // parameterOf returns the parameter that is named after a module and its argument, as search-min-prefix is after MINPREFIX, or "".
 func parameterOf(module, argument string, params *config.Table) string {
-	letters := strings.NewReplacer("-", "", "_", "")
 	for _, p := range params.All() {
-		if letters.Replace(p.Name) == letters.Replace(module+argument) {
+		if letters(p.Name) == letters(module+argument) {
 			return p.Name
 		}
 	}

@@ -32,6 +32,7 @@ type Options struct {
 	Config     map[string]string // by their names
 	Arguments  [][]string        // of the command line: a name and its words each
 	read       *config.Sources   // all of these, once Parameters has read them
+	modules    moduleFiles       // the Lua files that they name
 
 	// Settings takes what CONFIG SET has changed when Serve returns, and gives it to the next server with these options, for
 	// example after ErrReload. nil keeps nothing.

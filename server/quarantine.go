@@ -50,7 +50,14 @@ func (q *quarantine) list() []scripting.SetAside {
 // warn logs this list at the end of a load.
 func (q *quarantine) warn() {
 	for _, a := range q.list() {
-		q.log.Warn("quarantined: kept in the store but inactive", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
+		switch {
+		case a.Reason == scripting.AwaitsLeader: // as at the first start of every cluster
+			q.log.Info("A module file is new or has changed", "file", a.Name, "note", a.Reason)
+		case a.Kind == "loadmodule":
+			q.log.Warn("The running module differs from this node's configuration", "name", a.Name, "reason", a.Reason)
+		default:
+			q.log.Warn("quarantined: kept in the store but inactive", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
+		}
 	}
 }
 

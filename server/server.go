@@ -192,7 +192,7 @@ func New(o Options) (*Server, error) {
 	s.upkeep = s.newUpkeep()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
-	if err := errors.Join(s.renames.apply(s.table), s.acl.LoadUsers()); err != nil {
+	if err := errors.Join(s.renames.apply(s.table), s.scripts.OpenModuleFiles(s.opts.modules.list), s.acl.LoadUsers()); err != nil {
 		return nil, err
 	}
 	if err := s.applyAll(); err != nil {
@@ -462,8 +462,10 @@ func (s *Server) load() error {
 	if s.store == nil {
 		s.acl.Reading = false
 		s.ks.OpenGate()
-		if s.acl.loaded(); !s.opts.RDBFile {
-			return nil
+		s.acl.loaded()
+		s.scripts.Loaded()
+		if err := s.deployModuleFiles(); err != nil || !s.opts.RDBFile {
+			return err
 		}
 		return s.loadRDB()
 	}
@@ -495,6 +497,9 @@ func (s *Server) load() error {
 	s.params.takeSettings()
 	s.acl.loaded()
 	s.scripts.Loaded()
+	if err := s.deployModuleFiles(); err != nil {
+		return err
+	}
 	s.passShownTimes()
 	s.acl.Reading, s.env.Loading = false, false
 	s.quarantine.warn()

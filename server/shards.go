@@ -231,8 +231,14 @@ func (h *shardShared) DefaultUser() (rules string, inFile bool) {
 	return h.acl.DefaultUser.Rules(), h.config.ACLFile != "" || h.acl.InFile("default")
 }
 
-func (h *shardShared) LoadACLFile() error              { return h.acl.LoadFile() }
-func (h *shardShared) ReconcileUsers(ownsCatalog bool) { h.acl.Reconcile(ownsCatalog) }
+func (h *shardShared) LoadACLFile() error { return h.acl.LoadFile() }
+
+func (h *shardShared) Reconcile(ownsCatalog bool) {
+	if ownsCatalog {
+		deployAsLeader(*h.scripts, h.acl.Log)
+	}
+	h.acl.Reconcile(ownsCatalog)
+}
 
 func (h *shardShared) Updated(full bool) {
 	(*h.scripts).Changed()

@@ -130,7 +130,7 @@ func (s *Server) wireServices() {
 	s.configs = configCommands{config: cfg, stats: &s.stats, ks: ks, env: &s.env, acl: &s.acl, configFile: s.opts.ConfigFile,
 		indexes: &s.indexes, live: &s.live, member: &s.member, memory: &s.memory, params: &s.params, renames: &s.renames,
 		saving: &s.saving, sched: &s.sched, slowDisk: &s.slowDisk, store: &s.store, tls: &s.tls, countHTTP: s.countHTTP,
-		sockets: &s.sockets, sources: s.opts.read}
+		sockets: &s.sockets, sources: s.opts.read, modules: s.opts.modules}
 	s.keyScan = keyScan{ks: ks, env: &s.env, waits: &s.waits, ownUnit: s.ownUnit}
 	s.debugging = debugCommand{config: cfg, clock: clk, log: log, ks: ks, scripts: s.scripts, store: &s.store,
 		nextTimedEvent: s.nextTimedEvent, testClock: s.opts.Clock}

@@ -122,7 +122,7 @@ func importInto(ctx context.Context, dir, file string, so server.Options, start 
 		}
 	}
 	s, err := server.New(server.Options{
-		Addr: "none", UnixSocket: socket, Dir: dir, OpenStore: so.OpenStore, Config: parameters,
+		Addr: "none", UnixSocket: socket, Dir: dir, OpenStore: so.OpenStore, Config: parameters, Arguments: so.ModuleLines(),
 	})
 	if err != nil {
 		return err

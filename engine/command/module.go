@@ -14,6 +14,9 @@ import (
 type Module struct {
 	Name    string
 	Version int // 2.8.1 is 20801
+	// Path and Args are the words of the loadmodule line that has loaded it.
+	Path string
+	Args []string
 
 	// The rest is for modules that come with the server.
 
@@ -77,9 +80,12 @@ func (t *Table) ReplyModules(r Reply) {
 		r.BulkString("ver")
 		r.Int(int64(m.Version))
 		r.BulkString("path")
-		r.BulkString("")
+		r.BulkString(m.Path)
 		r.BulkString("args")
-		r.Array(0)
+		r.Array(len(m.Args))
+		for _, arg := range m.Args {
+			r.BulkString(arg)
+		}
 	}
 }
 

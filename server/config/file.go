@@ -16,6 +16,8 @@ type Setting struct {
 	Name  string // lower case
 	Words []string
 	Where string // for errors
+
+	dir string // of the last "dir" line before a "loadmodule" line
 }
 
 // Option is where a setting comes from that is in no file.

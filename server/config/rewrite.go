@@ -85,7 +85,9 @@ func (d *Draft) addLine(s *Sources, text string, give func(*Table, Setting) erro
 		d.seen[name]++
 		d.barrier["dir"] = len(d.lines) + 1 // relative includes start there
 	case p == nil:
-		err = d.keep([]Setting{v}, give)
+		if err = d.keep([]Setting{v}, give); v.Name == "loadmodule" && len(v.Words) > 0 && !filepath.IsAbs(v.Words[0]) {
+			d.barrier["dir"] = len(d.lines) + 1
+		}
 	default:
 		line.parameter, err = p.Name, give(d.values, v)
 	}

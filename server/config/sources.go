@@ -142,6 +142,9 @@ func (s *Sources) add(v Setting, r rank, within []string) error {
 	if v.Name == "dir" && len(v.Words) == 1 {
 		s.dir = v.Words[0]
 	}
+	if v.Name == "loadmodule" {
+		v.dir = s.dir
+	}
 	switch {
 	case v.Name != "include":
 		s.settings = append(s.settings, rankedSetting{v, r})
@@ -199,15 +202,8 @@ func (s *Sources) remember(name string, first int) {
 // as in Redis. If nothing is there, it starts in the working directory, which configurations for 0.5.0 rely on.
 // resolved is the name or pattern as seen from the working directory.
 func (s *Sources) locate(name string) (resolved string, paths []string, err error) {
-	dir := ""
-	if s.dir != "" && !filepath.IsAbs(name) {
-		dir = s.dir
-		if target, err := filepath.EvalSymlinks(dir); err == nil { // ".." leads to the parent of a link's target
-			dir = target
-		}
-		dir += "/"
-	}
 	if strings.ContainsAny(name, "*?[") {
+		dir := prefixFor(s.dir, name)
 		literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)
 		resolved = filepath.Clean(literal + name)
 		if paths, err = filepath.Glob(resolved); dir == "" || len(paths) == 0 {
@@ -216,12 +212,32 @@ func (s *Sources) locate(name string) (resolved string, paths []string, err erro
 		}
 		return resolved, paths, err
 	}
+	resolved = locateFile(s.dir, name)
+	return resolved, []string{resolved}, nil
+}
+
+// Locate returns the file that a word of a "loadmodule" line names, by the rule for "include".
+func (v Setting) Locate(name string) string { return locateFile(v.dir, name) }
+
+// prefixFor returns what precedes a name that starts in dir.
+func prefixFor(dir, name string) string {
+	if dir == "" || filepath.IsAbs(name) {
+		return ""
+	}
+	if target, err := filepath.EvalSymlinks(dir); err == nil { // ".." leads to the parent of a link's target
+		dir = target
+	}
+	return dir + "/"
+}
+
+func locateFile(dir, name string) string {
+	dir = prefixFor(dir, name)
 	missing := func(path string) bool {
 		_, err := os.Lstat(path)
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	if missing(dir+name) && !missing(name) {
-		dir = ""
+		return name
 	}
-	return dir + name, []string{dir + name}, nil
+	return dir + name
 }

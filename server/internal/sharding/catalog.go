@@ -125,7 +125,7 @@ func (sc *sharedCatalog) begin(term context.Context) {
 		sc.source = catalog.NewSource(sc, h.Random)
 	}
 	h.Loop.Unit(func() {
-		h.Shared.ReconcileUsers(sc.source != nil)
+		h.Shared.Reconcile(sc.source != nil)
 		if rules, _ := h.Shared.DefaultUser(); sc.source != nil && rules != string(sc.rows[defaultSeenRow]) {
 			sc.store(defaultSeenRow, []byte(rules))
 			sc.source.Changed(defaultUserRow)

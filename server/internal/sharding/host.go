@@ -142,8 +142,8 @@ type Shared interface {
 	DefaultUser() (rules string, inFile bool)
 	// LoadACLFile replaces the users of this process by those of the aclfile.
 	LoadACLFile() error
-	// ReconcileUsers stores what this node's configuration has changed about users, within a unit of a new leader.
-	ReconcileUsers(ownsCatalog bool)
+	// Reconcile stores what this node's configuration has changed about users and modules, within a unit of a new leader.
+	Reconcile(ownsCatalog bool)
 	// SharesParameter reports whether all shards have the same value of p.
 	SharesParameter(p *config.Parameter) bool
 	FlushScripts()
