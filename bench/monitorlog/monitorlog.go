@@ -18,6 +18,7 @@ import (
 // Why a command of the log is not replayed.
 const (
 	byScript       = "issued by scripts"
+	byModule       = "issued by C modules"
 	byServer       = "triggers and jobs"
 	administrative = "administrative"
 	ofConnection   = "connection, transaction or subscription"

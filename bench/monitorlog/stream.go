@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/bench/ownkeys"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/textfile"
 )
@@ -185,6 +186,10 @@ func (s *Stream) readLine() error {
 }
 
 func (s *Stream) add(r *Request) {
+	if ownkeys.IsModuleClient(r.Client) {
+		s.Skipped[byModule]++
+		return
+	}
 	switch r.Client {
 	case ScriptClient:
 		s.addIssued(r)

@@ -53,3 +53,11 @@ func TestPreemptedScriptKeepsItsCommands(t *testing.T) {
 		t.Errorf("commands = %s, want %s", got, want)
 	}
 }
+
+// A replay that sent them would make each write of the module twice.
+func TestCallsOfCModulesAreSkipped(t *testing.T) {
+	s := open(t, "1.0 [0 ] \"INCR\" \"n\"\n1.0 [0 ?:0] \"INCR\" \"n\"\n1.0 [0 a:1] \"UP\" \"n\"\n")
+	if unit, err := s.Next(); err != nil || unit[0].Name() != "up" || s.Skipped[byModule] != 2 {
+		t.Errorf("got %v, %v, and skipped %v", unit, err, s.Skipped)
+	}
+}

@@ -28,6 +28,10 @@ const (
 // callbackClient is the address under which evald shows triggers and jobs.
 const callbackClient = "callback:0"
 
+// IsModuleClient reports whether MONITOR shows this in place of an address for a command that a C module has called. Such a line precedes
+// that of the module's own command.
+func IsModuleClient(client string) bool { return client == "" || client == "?:0" }
+
 type monitor struct {
 	conn      net.Conn
 	token     string // begins each marker
@@ -38,6 +42,7 @@ type monitor struct {
 	// Only the goroutine uses these.
 	own           map[string]bool // addresses
 	foreignScript bool            // the lines of scripts belong to another client
+	byModule      []string        // keys that a C module has written. The next line shows for whom
 
 	mu      sync.Mutex
 	foreign map[string]bool // keys
@@ -93,7 +98,16 @@ func (m *monitor) observe(line string) bool {
 		}
 		return !strings.Contains(head, " unix:") // all clients of a Unix socket have the same address
 	}
-	if m.own[client] {
+	byModule := m.byModule
+	if IsModuleClient(client) {
+		args, err := reply.Words(command)
+		if err == nil {
+			keys, _ := m.writes(args)
+			m.byModule = append(m.byModule, keys...)
+		}
+		return err == nil
+	}
+	if m.byModule = nil; m.own[client] {
 		// Other commands may run while evald has preempted another client's script, so only a script ends that.
 		name := strings.ToLower(command[:min(len(command), len(`"fcall`))])
 		m.foreignScript = m.foreignScript && !strings.HasPrefix(name, `"eval`) && name != `"fcall`
@@ -114,7 +128,7 @@ func (m *monitor) observe(line string) bool {
 	m.foreignScript = m.foreignScript || writes
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, key := range keys {
+	for _, key := range append(byModule, keys...) {
 		m.foreign[key] = true
 	}
 	return true
