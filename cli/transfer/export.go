@@ -83,11 +83,12 @@ const rdbArrayType = 28
 // exporter writes one file.
 type exporter struct {
 	Export
-	src     *dataset
-	oneDB   bool // the file has one database, and no libraries
-	keys    int
-	version int                        // of the file
-	check   func(payload []byte) error // nil unless the source is evald
+	src      *dataset
+	oneDB    bool // the file has one database, and no libraries
+	unlisted bool // the source may have modules whose code it does not show
+	keys     int
+	version  int                        // of the file
+	check    func(payload []byte) error // nil unless the source is evald
 
 	skipped    int      // keys that only evald can load
 	arrays     int      // left out for Valkey
@@ -104,7 +105,8 @@ func (x *exporter) functions(w RDBWriter) error {
 	}
 	if x.src.shards[0].evald && x.Format.NewLoadCheck != nil {
 		libraries := payload
-		if sources := remote.LoadedSources(x.src.shards[0].c.Do); len(sources) > 0 {
+		sources := remote.LoadedSources(x.src.shards[0].c.Do)
+		if x.unlisted = len(sources) == 0; !x.unlisted {
 			libraries = x.Format.DumpCode(sources)
 		}
 		if x.check, err = x.Format.NewLoadCheck(libraries); err != nil {
@@ -187,7 +189,7 @@ func (x *exporter) entry(w RDBWriter, e RDBEntry) error {
 // so a type that is unknown then passes.
 func (x *exporter) loadable(e RDBEntry) error {
 	if x.check != nil {
-		if err := x.check(e.Payload); err != nil && !(x.oneDB && errors.Is(err, errors.ErrUnsupported)) {
+		if err := x.check(e.Payload); err != nil && !((x.oneDB || x.unlisted) && errors.Is(err, errors.ErrUnsupported)) {
 			return fmt.Errorf("the file could not be loaded, so repair or delete this key: %w", err)
 		}
 	}
