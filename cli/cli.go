@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/scripting"
 )
 
 // App is the environment of one invocation.
@@ -46,6 +47,8 @@ type App struct {
 	Commands func() *command.Table
 	// Codecs returns those of a server that has the libraries of a FUNCTION DUMP payload, which may be nil.
 	Codecs func(libraries []byte) (engine.ModuleCodecs, error)
+	// InspectModules loads the modules among some libraries, without a server.
+	InspectModules func(sources []string) ([]*scripting.Inspected, error)
 	// Local starts a server in this process.
 	Local func(o LocalOptions) (LocalServer, error)
 	// LocalConsole, if set, serves the web console of a server from Local on a loopback port. Port 0 means any free one.

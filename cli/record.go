@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tidwall/resp"
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench/monitorlog"
@@ -170,8 +171,13 @@ func (a *App) recordLibraries(ctx context.Context, e endpoint, r *record.Recordi
 		return nil, err
 	}
 	list, _ := e.do(ctx, "FUNCTION", "LIST", "WITHCODE") // without them, a replay reports the functions that the snapshot lacks too
+	sources := remote.LoadedSources(func(args ...string) (resp.Value, error) { return e.do(ctx, args...) })
 	for _, entry := range list.Array() {
-		source := respclient.Fields(entry)["library_code"].String()
+		if source := respclient.Fields(entry)["library_code"].String(); !slices.Contains(sources, source) {
+			sources = append(sources, source)
+		}
+	}
+	for _, source := range sources {
 		if name := project.LibraryName(source); name != "" && filepath.Base(name) == name {
 			if err := os.WriteFile(filepath.Join(dir, name+".library.lua"), []byte(source), 0o600); err != nil {
 				return nil, err

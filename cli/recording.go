@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/cli/record"
 	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/cli/verify"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/project"
 )
 
@@ -29,6 +30,7 @@ const maxSurveyed = 64 << 20
 type recording struct {
 	*monitorlog.Contents
 	*verify.Code
+	commands *command.Table // by which the log is read
 	file     *os.File
 	size     int64
 	snapshot string // path of an RDB file from the start of the log, or ""
@@ -36,7 +38,7 @@ type recording struct {
 
 // openRecording reads --monitor once. The caller closes its file.
 func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
-	r, path, dir := &recording{}, c.String("monitor"), c.String("dir")
+	r, path, dir := &recording{commands: a.Commands()}, c.String("monitor"), c.String("dir")
 	var manifest record.Manifest
 	var dirs [2]*project.Project
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
@@ -67,7 +69,7 @@ func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
 	if r.file, r.size, err = openTwice(path); err != nil {
 		return nil, err
 	}
-	if r.Contents, err = monitorlog.Survey(io.NewSectionReader(r.file, 0, r.size), a.Commands(), maxSurveyed); err != nil {
+	if r.Contents, err = monitorlog.Survey(io.NewSectionReader(r.file, 0, r.size), r.commands, maxSurveyed); err != nil {
 		err = fmt.Errorf("%s: %w", path, err)
 	} else if len(r.Databases) == 0 {
 		err = fmt.Errorf("%s has no command that can be replayed", path)
@@ -126,10 +128,15 @@ func (r *recording) stream(show func(step string, done, total int)) *monitorlog.
 
 // loadSnapshot imports the snapshot into a server whose clock shows now. Its times are then as far from now as they were from the
 // start of the log. It returns a note for the user if some cannot be moved.
-func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import, now time.Time, oneDatabase bool) (note string, _ error) {
+func (a *App) loadSnapshot(ctx context.Context, r *recording, server string, o transfer.Import, now time.Time,
+	oneDatabase bool) (note string, _ error) {
 	o.Format, o.DB, o.Replace, o.Now, o.Out = a.RDB, allDatabases, true, r.Start/1000, io.Discard
 	shift := verify.Shift{Millis: now.UnixMilli() - r.Start/1000}
+	saw := o.Adjust
 	o.Adjust = func(e *transfer.RDBEntry) (err error) {
+		if saw != nil {
+			_ = saw(e) // it only looks
+		}
 		if oneDatabase {
 			e.DB = 0 // for which the import sends no SELECT
 		}
@@ -138,9 +145,10 @@ func (a *App) loadSnapshot(ctx context.Context, r *recording, o transfer.Import,
 	}
 	if err := o.File(ctx, r.snapshot, nil); err != nil {
 		if problem, _, found := strings.Cut(err.Error(), "; use a target"); found { // the rest is about the flags of import
-			err = errors.New(problem + ": use a server that is as new as the recorded one, and has its modules")
+			err = errors.New(problem + ": use a server that is as new as the recorded one, and has its modules, " +
+				"or ports that declare these types with rdb callbacks")
 		}
-		return "", fmt.Errorf("load the snapshot into %s: %w", o.To.Addr, cmp.Or(ctx.Err(), err))
+		return "", fmt.Errorf("load the snapshot into %s: %w", server, cmp.Or(ctx.Err(), err))
 	}
 	return shift.Note(), nil
 }

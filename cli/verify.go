@@ -15,11 +15,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/resp"
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/bench/monitorlog"
 	"github.com/evald/evald/bench/ownkeys"
 	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/cli/verify"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting/project"
 )
@@ -30,6 +33,7 @@ const verifyHelp = `Replays a recording twice, and compares every reply, message
   evald verify --recording traffic --addr 127.0.0.1:7001,127.0.0.1:7002   two test servers
   evald verify --recording traffic --dir lua                              the recorded scripts against edited ones
   evald verify --recording traffic --dir lua --against old/lua            two versions of the scripts
+  evald verify --recording traffic --addr 127.0.0.1:7001 --dir port       a C module on a test Redis against its port
 
 The servers must be empty, and the replay's keys are deleted afterwards.
 Exit status: 0 no difference, 1 failed or incomplete run, 2 differences.`
@@ -135,12 +139,24 @@ func (a *App) prepareSides(c *cli.Context, s *verifySides, r *recording, output 
 	if err := s.open(c.Context, a, time.UnixMicro(r.Start)); err != nil {
 		return err
 	}
-	if err := s.check(s.KeepData); err != nil || !c.IsSet("rdb") {
+	if err := s.check(s.KeepData); err != nil {
 		return err
+	}
+	var loaded [2][]string
+	for side, e := range s.endpoints {
+		loaded[side] = remote.LoadedSources(func(args ...string) (resp.Value, error) { return e.do(c.Context, args...) })
+	}
+	if s.Commands = r.commands; a.InspectModules != nil {
+		if err := r.PrepareModules(&s.Options, loaded, a.InspectModules); err != nil {
+			return err
+		}
+	}
+	if !c.IsSet("rdb") {
+		return nil
 	}
 	output.Out, r.snapshot = output.Err, ""
 	for _, e := range s.endpoints {
-		o := transfer.Import{Output: output, Format: a.RDB, To: e.transferServer(), DB: allDatabases, Replace: true}
+		o := transfer.Import{Output: output, Format: a.RDB, To: e.transferServer(), DB: allDatabases, Replace: true, Adjust: s.sawKey}
 		if s.VirtualTime {
 			o.Now = r.Start / 1000
 		}
@@ -160,7 +176,8 @@ func (a *App) startVerifier(ctx context.Context, s *verifySides, r *recording, o
 				now = time.UnixMicro(r.Start)
 			}
 			s.Delay = now.UnixMicro() - r.Start
-			note, err := a.loadSnapshot(ctx, r, transfer.Import{Output: output, To: e.transferServer()}, now, false)
+			o := transfer.Import{Output: output, To: e.transferServer(), Adjust: s.sawKey}
+			note, err := a.loadSnapshot(ctx, r, s.Servers[side].Name, o, now, false)
 			if err != nil {
 				return nil, err
 			}
@@ -185,6 +202,11 @@ type verifySides struct {
 	endpoints []endpoint
 	closers   []func()
 	flush     bool // both were empty
+}
+
+func (s *verifySides) sawKey(e *transfer.RDBEntry) error {
+	s.Saw(monitorlog.Key{DB: e.DB, Name: string(e.Key)}, len(e.Payload))
+	return nil
 }
 
 // track makes the replay spare the keys of other clients on the servers of --addr. It must precede open.

@@ -39,6 +39,7 @@ type luaCodec struct {
 	bundle            func() Bundle
 	zones             *calendar.Active
 	compiles          *compileMode
+	covered           *[]*library // nil, or gets the library of each runtime, which then notes the lines that run
 	runtimes          sync.Pool
 	logged            atomic.Int64 // when a failure was last logged, in Unix seconds
 }
@@ -75,7 +76,10 @@ func (k *luaCodec) runtime() (*Runtime, error) {
 	r := isolatedRuntime()
 	r.loader.unread, r.loader.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
 	l := loadBatch{loader: &r.loader, limits: func(string) loadLimits { return r.loader.isolatedLimits() }}
-	l.load(k.library)
+	r.covering = k.covered != nil
+	if l.load(k.library); r.covering && l.err == nil {
+		*k.covered = append(*k.covered, r.libs.byName[k.library])
+	}
 	return r, l.err
 }
 

@@ -52,6 +52,11 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 // Bundle returns the bundled libraries, which others may require.
 func Bundle() scripting.Bundle { return sharedBundle() }
 
+// InspectModules is scripting.InspectModules with the pattern library.
+func InspectModules(sources []string) ([]*scripting.Inspected, error) {
+	return scripting.InspectModules(sources, sharedBundle)
+}
+
 // rediSearch adds the suggestions, which are in Lua, to the commands of indexes.
 func rediSearch(m command.Module, r *scripting.Runtime) command.Module {
 	suggestions := luaModule(r, m.Name)

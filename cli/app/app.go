@@ -46,7 +46,7 @@ func Main() {
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(),
-		Local: local, LocalConsole: localConsole,
+		Local: local, LocalConsole: localConsole, InspectModules: server.InspectModules,
 		Commands: server.Commands, Codecs: server.Codecs, Recover: recoverNode,
 		RecoverShards: recoverShards, CheckShards: checkShards, ReadConfig: readConfig}
 	code := app.Run(ctx, os.Args)

@@ -21,12 +21,13 @@ type Code struct {
 	files     [2]map[string]string // the scripts of each directory, by name
 	expected  []Versions
 	libraries []Versions // in the order in which they load
+	recorded  []string   // the libraries of the log
 	gaps      []string
 }
 
 // NewCode names the scripts of a log. A directory may be nil. names has those that a recording gave them, by SHA1.
 func NewCode(log *monitorlog.Contents, dirs [2]*project.Project, names map[string]string) *Code {
-	code := &Code{files: [2]map[string]string{{}, {}}}
+	code := &Code{files: [2]map[string]string{{}, {}}, recorded: log.Libraries}
 	var files []monitorlog.Script
 	for side, dir := range dirs {
 		for _, f := range cmp.Or(dir, &project.Project{}).Scripts {
@@ -116,7 +117,7 @@ func (code *Code) Load(v *Verifier) error {
 			}
 		}
 	}
-	return nil
+	return v.coverPorts()
 }
 
 // Replay passes the units of a log to v. Before each it asks more, which may end the replay with an error or with io.EOF.
@@ -147,7 +148,9 @@ func (code *Code) replayNext(v *Verifier, log *monitorlog.Stream) error {
 		case v.KeepData && call.isFlush():
 			v.Skip(call, "--allow-data never flushes a server")
 		case r.Name() == "function": // LOAD, which must not replace the versions under test
-			if source := r.Args[len(r.Args)-1]; code.library(project.LibraryName(source)) == nil && strings.HasPrefix(source, "#") {
+			source := r.Args[len(r.Args)-1]
+			name := project.LibraryName(source)
+			if code.library(name) == nil && strings.HasPrefix(source, "#") && !v.isPort(name) {
 				r.Args = []string{"FUNCTION", "LOAD", "REPLACE", source}
 				calls = append(calls, call)
 			}

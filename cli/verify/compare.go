@@ -155,6 +155,10 @@ func (v *Verifier) describe(s snapshot, i int) (text string, expiries []int64) {
 		}
 	case value.Kind == rdb.Stream:
 		text, items = "stream ", v.describeStream(value.Stream)
+	case value.Kind == rdb.Module && v.codecs[value.Module.Name].Load != nil:
+		return v.describeModule(value.Module), nil
+	case value.Kind == rdb.Module && v.Commands.Codecs()[value.Module.Name].Load == nil:
+		return value.Module.Name + " " + describeFields(value.Module.Fields), nil
 	default:
 		digest, err := migrate.Digest(v.Commands.Codecs(), payload)
 		if err != nil {

@@ -42,19 +42,21 @@ type Difference struct {
 	Line      int       `json:"line,omitempty"`
 	Call      string    `json:"call,omitempty"`
 	Inherited bool      `json:"inherited,omitempty"` // a key of the call differed before it
+	Lacking   bool      `json:"lacking,omitempty"`   // only the C module has the command
 	// Rollback names a side if the script has raised the same error on both, and that side rolls back more failures than the other.
 	Rollback string `json:"rollback,omitempty"`
 }
 
-// Row counts the calls of a script, function or command. Each is in one of Equal, Depends, Raced, Different and Skipped.
+// Row counts the calls of a script, function or command. Each is in one of Equal, Depends, Raced, Follows, Different and Skipped.
 type Row struct {
 	Name       string         `json:"name"`
 	Function   bool           `json:"function,omitempty"`
 	Calls      int            `json:"calls"`
 	Passed     int            `json:"passed"` // Equal and Depends
 	Equal      int            `json:"equal"`
-	Depends    map[string]int `json:"depends_on"`   // equal, given the same time, randomness or order
-	Raced      int            `json:"expiry_races"` // not compared: a key had expired on one side only
+	Depends    map[string]int `json:"depends_on"`                   // equal, given the same time, randomness or order
+	Raced      int            `json:"expiry_races"`                 // not compared: a key had expired on one side only
+	Follows    int            `json:"after_a_difference,omitempty"` // not compared: a module's command had made its keys differ
 	Different  int            `json:"different"`
 	Skipped    int            `json:"skipped"`
 	Errors     int            `json:"errors"` // the same error on both sides
@@ -83,6 +85,8 @@ type Report struct {
 	Uncalled      []string       `json:"changed_but_not_called,omitempty"`
 	Untested      []Untested     `json:"untested_changes,omitempty"` // including Uncalled
 	Unmonitored   []string       `json:"without_monitor,omitempty"`  // servers
+	Ports         []PortReport   `json:"ports,omitempty"`
+	Lacking       []string       `json:"lacking_commands,omitempty"` // that only a C module has
 	Notes         []string       `json:"notes,omitempty"`
 	OtherGaps     []string       `json:"other_gaps,omitempty"`
 
@@ -141,6 +145,12 @@ func (r *Report) unproven() (gaps, warnings []string) {
 	}
 	for _, name := range r.Unmonitored {
 		warnings = append(warnings, name+" refuses MONITOR or ECHO, so its messages and the code that it runs are unknown")
+	}
+	if len(r.Lacking) > 0 {
+		warnings = append(warnings, "only the C module has "+strings.Join(r.Lacking, ", "))
+	}
+	for _, p := range r.Ports {
+		warnings = append(warnings, p.warnings()...)
 	}
 	if gaps = append(gaps, r.OtherGaps...); r.AllowUntested {
 		return nil, append(gaps, warnings...)
@@ -228,7 +238,9 @@ func (r *Report) WriteDifferences(w io.Writer) {
 	slices.SortFunc(rows, func(a, b *Row) int { return a.First.Line - b.First.Line })
 	for _, row := range rows {
 		d, note := row.First, ""
-		if d.Inherited {
+		if d.Lacking {
+			note = " (only the C module has the command)"
+		} else if d.Inherited {
 			note = " (its keys differed before the call)"
 		} else if d.Rollback != "" {
 			note = " (the script failed after a write, which " + d.Rollback + " rolls back: see script-rollback)"
@@ -247,7 +259,7 @@ func (r *Report) WriteDifferences(w io.Writer) {
 // WriteText prints the report.
 func (r *Report) WriteText(w io.Writer) error {
 	r.WriteDifferences(w)
-	t, calls, different, raced := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), 0, 0, 0
+	t, calls, different, raced, follow := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0), 0, 0, 0, 0
 	fmt.Fprintln(t, "name\tcalls\tequal\ttime\trandom\torder\tinternal\texpiry\tskipped\tdifferent\terrors\treproduced")
 	for _, row := range r.Rows {
 		fmt.Fprint(t, row.Name)
@@ -260,7 +272,8 @@ func (r *Report) WriteText(w io.Writer) error {
 		} else {
 			fmt.Fprintln(t, "\t-")
 		}
-		calls, different, raced = calls+row.Calls-row.Skipped-row.Raced, different+row.Different, raced+row.Raced
+		calls, different, raced = calls+row.Calls-row.Skipped-row.Raced-row.Follows, different+row.Different, raced+row.Raced
+		follow += row.Follows
 	}
 	fmt.Fprintln(t)
 	for _, reason := range slices.Sorted(maps.Keys(r.NotReplayed)) {
@@ -280,6 +293,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	if raced > 0 {
 		fmt.Fprintf(t, "not compared: %d calls that met an expiry on one side only\n", raced)
+	}
+	if follow > 0 {
+		fmt.Fprintf(t, "not compared: %d calls whose keys an earlier call had made different\n", follow)
 	}
 	for _, gap := range r.Gaps() {
 		fmt.Fprintln(t, "not verified:", gap)

@@ -96,10 +96,14 @@ func (s *Server) Info() (reply.Info, error) {
 	return reply.ParseInfo(v.Text), err
 }
 
-func (s *Server) probe(keys []monitorlog.Key, values string) []string {
-	args := []string{"EVALSHA", s.probeSHA, "0", values}
+func (v *Verifier) probe(s *Server, keys []monitorlog.Key, values string) []string {
+	args := []string{"EVALSHA", s.probeSHA, "0", values, v.types}
 	for _, key := range keys {
-		args = append(args, strconv.Itoa(key.DB), key.Name)
+		large := "0"
+		if v.large[key] {
+			large = "1"
+		}
+		args = append(args, strconv.Itoa(key.DB), key.Name, large)
 	}
 	return args
 }

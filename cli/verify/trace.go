@@ -112,6 +112,11 @@ func (v *Verifier) addEffect(e *effects, line, text string) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(text, `"`), `"`)
 	name = strings.ToLower(name)
 	e.commands.Add(name)
+	if spec := v.Commands.Lookup([]byte(name)); spec != nil && spec.OfLibraryModule() {
+		if r := monitorlog.ParseLine(line); r != nil {
+			v.ofModule(r)
+		}
+	}
 	if name == "publish" || name == "spublish" {
 		if words, err := reply.Words(text); err == nil && len(words) == 3 {
 			e.messages = append(e.messages, name, words[1], words[2])

@@ -53,6 +53,7 @@ type Options struct {
 	Servers  [2]*Server
 	Shared   [2]*Shared // nil for a server whose keys may all be deleted
 	Commands *command.Table
+	Modules  // see Code.PrepareModules
 	// VirtualTime says that both servers' clocks stand still. DEBUG CLOCK then moves them to the time of each call.
 	VirtualTime bool
 	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log
@@ -84,6 +85,7 @@ type Verifier struct {
 	minLag, maxLag int64                    // of the second server's clock at the same call, in ms
 	diverged       map[monitorlog.Key]bool  // their difference has been reported
 	raced          map[monitorlog.Key]bool  // in this batch, used by a call that met an expiry on one side only
+	spoiled        map[monitorlog.Key]bool  // a module's command has made them differ; small ones are copied after the batch
 	due            map[monitorlog.Key]int64 // on real clocks: when keys expire by the log's clock, in Unix microseconds
 }
 
@@ -91,7 +93,8 @@ type Verifier struct {
 func New(o Options) (*Verifier, error) {
 	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(), token: "evald:" + rand.Text()[:8] + ":",
 		scripts: map[any]*script{}, changes: map[Versions]*change{}, ran: map[int]bool{}, shift: math.MinInt64,
-		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, due: map[monitorlog.Key]int64{}}
+		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, spoiled: map[monitorlog.Key]bool{},
+		due: map[monitorlog.Key]int64{}}
 	for side, s := range o.Servers {
 		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
 		if err != nil {
@@ -182,6 +185,13 @@ func (v *Verifier) flush() error {
 		v.judge(u)
 	}
 	v.batch = nil
+	for key := range v.spoiled {
+		if !v.large[key] { // copying it after each batch would take too long
+			v.raced[key] = true
+			delete(v.diverged, key)
+			delete(v.spoiled, key)
+		}
+	}
 	return v.repairRaced()
 }
 
@@ -190,7 +200,7 @@ func (v *Verifier) run(side int) error {
 	s, ends, calls := v.Servers[side], []int{-1}, 0
 	for _, u := range v.batch {
 		s.send("MULTI")
-		s.send(s.probe(u.keys, noValues)...)
+		s.send(v.probe(s, u.keys, noValues)...)
 		for i, c := range u.calls {
 			tape := ""
 			if side == 1 {
@@ -206,7 +216,7 @@ func (v *Verifier) run(side int) error {
 			}
 		}
 		v.mark(s, endOfCalls)
-		s.send(s.probe(u.keys, smallValues)...)
+		s.send(v.probe(s, u.keys, smallValues)...)
 		ends = append(ends, s.send("EXEC"))
 	}
 	replies, err := s.exchange()
@@ -253,7 +263,12 @@ func (u *unit) receive(side int, replies []reply.Value) error {
 func (v *Verifier) judge(u *unit) {
 	ran := u.after[0] != nil && u.after[1] != nil
 	inherited := slices.ContainsFunc(u.keys, func(key monitorlog.Key) bool { return v.diverged[key] })
-	var raced bool
+	ofModule := false
+	for _, c := range u.calls {
+		ofModule = v.ofModule(c.Request) || ofModule
+	}
+	follows := slices.ContainsFunc(u.keys, func(key monitorlog.Key) bool { return v.spoiled[key] })
+	var raced, differs bool
 	var ofKeys map[int]*Difference
 	if ran {
 		v.minLag = min(v.minLag, u.before[1].now()-u.after[0].now())
@@ -273,6 +288,7 @@ func (v *Verifier) judge(u *unit) {
 		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}), b.undeclared)
 		if first != second {
 			d = differ("reply", first, second)
+			d.Lacking = v.lacking[c.Name()]
 		} else if d != nil && a.reply.Kind == '-' && (c.IsScript() || c.IsFunction()) && strings.Contains(a.reply.Text, " script: ") {
 			d.Rollback = v.rollbackSide()
 		} else if d == nil && b.gap > v.tolerance() {
@@ -281,9 +297,14 @@ func (v *Verifier) judge(u *unit) {
 		switch {
 		case raced:
 			row.Raced++
+		case d != nil && follows && !d.Lacking:
+			row.Follows++
 		case d != nil:
 			d.Line, d.Call, d.Inherited = c.Line, callText(c), inherited
 			row.add(d)
+		case ofModule && len(u.calls) == 1 && (u.after[0] != nil) != (u.after[1] != nil): // a C module checks the arity itself
+			row.Equal++
+			row.Passed++
 		case !ran || a.reply.Kind == '-' && didNotRun.MatchString(a.reply.Text):
 			row.skip(c, "both sides reply "+shorten(first, 200))
 		case b.cause != "":
@@ -295,6 +316,17 @@ func (v *Verifier) judge(u *unit) {
 		}
 		if a.reply.Kind == '-' && d == nil {
 			row.Errors++
+		}
+		differs = differs || d != nil
+	}
+	for i, key := range u.keys {
+		if ran && u.after[0].expiry(i) == absent {
+			delete(v.large, key)
+		} else if ran {
+			v.Saw(key, len(u.after[0].value(i).Text))
+		}
+		if (ofModule || follows) && differs && !raced && (!ran || v.diverged[key]) { // so that the later calls show only their own faults
+			v.spoiled[key] = true
 		}
 	}
 }
@@ -350,7 +382,7 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 
 func (v *Verifier) snapshots(keys []monitorlog.Key, values string) (s [2]snapshot, _ error) {
 	for side, server := range v.Servers {
-		result, err := server.Do(server.probe(keys, values)...)
+		result, err := server.Do(v.probe(server, keys, values)...)
 		if err != nil {
 			return s, err
 		}
@@ -399,6 +431,9 @@ func (v *Verifier) Finish() (*Report, error) {
 	}
 	v.report.Tolerance, v.report.Untested = v.tolerance(), v.untested()
 	v.report.findEvidence()
+	if err := v.reportModules(); err != nil {
+		return nil, err
+	}
 	slices.SortStableFunc(v.report.Rows, func(a, b *Row) int { return b.Calls - a.Calls })
 	return &v.report, nil
 }
@@ -422,6 +457,8 @@ func (v *Verifier) comparePage(side, db int, names []string) error {
 			if !v.diverged[key] && len(v.report.KeyExamples) < maxKeyExamples {
 				v.report.KeyExamples = append(v.report.KeyExamples, d)
 			}
+		} else {
+			v.checkDumps(key, s, i)
 		}
 	}
 	return nil

@@ -186,10 +186,13 @@ func (u Untested) String() string {
 	if !u.Called && !u.Partly {
 		return u.Name + " has changed, but the log never calls it"
 	}
-	const shown = 12
-	text := strings.Join(u.Lines[:min(shown, len(u.Lines))], ", ")
-	if len(u.Lines) > shown {
-		text += fmt.Sprintf(" and %d more", len(u.Lines)-shown)
+	return u.Name + ": changed code never ran at " + listSome(u.Lines, 12)
+}
+
+func listSome(items []string, most int) string {
+	text := strings.Join(items[:min(most, len(items))], ", ")
+	if len(items) > most {
+		text += fmt.Sprintf(" and %d more", len(items)-most)
 	}
-	return u.Name + ": changed code never ran at " + text
+	return text
 }
