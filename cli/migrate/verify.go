@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidwall/resp"
 
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 )
@@ -244,11 +245,9 @@ func (v *verifier) findCodecs() (err error) {
 	}
 	var libraries []byte
 	if len(declaring) > 0 {
-		payload, err := declaring[0].do("FUNCTION", "DUMP")
-		if err != nil {
+		if libraries, err = remote.DumpLoaded(declaring[0].do); err != nil {
 			return err
 		}
-		libraries = payload.Bytes()
 	}
 	if v.codecs, err = v.Codecs(libraries); err != nil {
 		return fmt.Errorf("load the modules, to compare their values: %w", err)

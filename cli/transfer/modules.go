@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
@@ -19,11 +20,11 @@ type Modules struct {
 
 // deployedOn returns the modules of a server. It returns none if the server does not show them.
 func (o Import) deployedOn(c *respclient.Client) (m Modules) {
-	payload, err := c.Do("FUNCTION", "DUMP") // a lost connection fails the next command too
+	payload, err := remote.DumpLoaded(c.Do) // a lost connection fails the next command too
 	if err != nil || o.Format.ModuleCode == nil {
 		return m
 	}
-	if m.Sources, _ = o.Format.ModuleCode(payload.Bytes()); len(m.Sources) == 0 { // after an error, the target is asked for each value
+	if m.Sources, _ = o.Format.ModuleCode(payload); len(m.Sources) == 0 { // after an error, the target is asked for each value
 		return m
 	}
 	m.Parameters = map[string]string{}

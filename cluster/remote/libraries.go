@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/resp"
 
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
@@ -65,4 +66,17 @@ func LoadedSources(do func(args ...string) (resp.Value, error)) (sources []strin
 		}
 	}
 	return sources
+}
+
+// DumpLoaded is FUNCTION DUMP, but with the modules of loadmodule lines if the server lists them.
+func DumpLoaded(do func(args ...string) (resp.Value, error)) (payload []byte, err error) {
+	var sources [][]byte
+	for _, source := range LoadedSources(do) {
+		sources = append(sources, []byte(source))
+	}
+	if len(sources) > 0 {
+		return new(rdb.Writer).Functions(slices.Values(sources)), nil
+	}
+	v, err := do("FUNCTION", "DUMP")
+	return v.Bytes(), err
 }

@@ -150,6 +150,14 @@ func TestLoadmodulePrecedesTheRDBFile(t *testing.T) {
 	}
 }
 
+func TestLoadmodulePrecedesTheAppendOnlyFile(t *testing.T) {
+	dir := t.TempDir()
+	writeIn(t, dir, "appendonly.aof", strings.Repeat("*2\r\n$7\r\nTALLYUP\r\n$1\r\nk\r\n", 2))
+	n := proctest.StartNode(t, proctest.Build(t), "--dir", dir, "--set", "appendonly=yes",
+		"--set", "loadmodule="+writeIn(t, t.TempDir(), "tally.lua", tally)+" step-size 5")
+	conn{n.Dial()}.play("TALLYUP k => 15\nFUNCTION LIST => []")
+}
+
 func TestLoadmoduleOnAReplica(t *testing.T) {
 	bin := proctest.Build(t)
 	primary := proctest.StartNode(t, bin, "--in-memory")
