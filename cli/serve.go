@@ -139,7 +139,11 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 		if !ok || name == "" {
 			return o, fmt.Errorf("--set %q: want NAME=VALUE", s)
 		}
-		o.Config[strings.ToLower(name)] = value
+		if name = strings.ToLower(name); name == "loadmodule" { // each adds a module
+			o.Arguments = append(o.Arguments, []string{name, value})
+		} else {
+			o.Config[name] = value
+		}
 	}
 	// A flag's default must not hide what is set elsewhere.
 	given := func(flag string, parameters ...string) string {

@@ -104,6 +104,18 @@ func TestLoadmoduleOptionIsRewritten(t *testing.T) {
 	}
 }
 
+func TestLoadmoduleOptionsAddUp(t *testing.T) {
+	dir := t.TempDir()
+	const user = `#!lua name=user
+		local shared = redis.require('tally')
+		redis.register_module{name = 'user'}.command{syntax = 'USERTEXT', callback = function() return shared.text end}`
+	n := proctest.StartNode(t, proctest.Build(t), "--set", "loadmodule="+writeIn(t, dir, "tally.lua", tally+"redis.export{text = 'shared'}"),
+		"--set", "loadmodule="+writeIn(t, dir, "user.lua", user))
+	conn{n.Dial()}.play("TALLYTEXT => first\nUSERTEXT => shared")
+	n.Restart()
+	conn{n.Dial()}.play("FUNCTION FLUSH => OK\nUSERTEXT => shared")
+}
+
 func TestLoadmoduleStopsTheStart(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	good := writeIn(t, dir, "tally.lua", tally)
