@@ -68,6 +68,11 @@ func (s *deployTarget) open() error {
 	info, err := remote.ReadInfo(s.conn, "server") // the user may lack the permission
 	s.redis = err == nil && info["evald_version"] == ""
 	if !s.redis {
+		for _, source := range remote.LoadedSources(s.conn.Do) { // adds those of loadmodule lines, which the deployed code may use
+			if name := project.LibraryName(source); s.libraries[name].source == "" {
+				s.libraries[name] = loadedLibrary{source: source}
+			}
+		}
 		for name, o := range remote.Ownerships(s.conn) {
 			lib := s.libraries[name]
 			lib.ownership = o

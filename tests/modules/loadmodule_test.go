@@ -116,6 +116,16 @@ func TestLoadmoduleOptionsAddUp(t *testing.T) {
 	conn{n.Dial()}.play("FUNCTION FLUSH => OK\nUSERTEXT => shared")
 }
 
+func TestDeployKnowsTheModuleOfAFile(t *testing.T) {
+	bin, dir := proctest.Build(t), t.TempDir()
+	n := proctest.StartNode(t, bin, "--in-memory", "--set", "loadmodule="+writeIn(t, t.TempDir(), "tally.lua", tally))
+	writeIn(t, dir, "up.lua", "#!lua name=up\nredis.register_function('up', function(keys) return redis.call('TALLYUP', keys[1]) end)")
+	proctest.Tool(t, bin, "deployed", "deploy", dir, "--to", n.Addr)
+	n.Dial().Want("1", "FCALL up 1 k")
+	writeIn(t, dir, "tally.lua", edited("first", "second"))
+	proctest.Tool(t, bin, "!nothing has changed: ERR Library 'tally' comes from loadmodule", "deploy", dir, "--to", n.Addr)
+}
+
 func TestLoadmoduleStopsTheStart(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	good := writeIn(t, dir, "tally.lua", tally)
