@@ -232,6 +232,25 @@ func (ld *loader) publish(j journal) {
 	}
 }
 
+// admitEdit checks the running edit against the triggers and the stored values, and stores what it changes about them, or nothing.
+func (ld *loader) admitEdit() error {
+	ks := ld.opt.KS
+	before := ks.Savepoint()
+	if ld.opt.Triggers != nil {
+		if err := ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded); err != nil {
+			ks.Release(before)
+			return err
+		}
+	}
+	err := ld.modules.checkLayouts()
+	if err != nil {
+		ks.RollbackTo(before)
+	} else {
+		ks.Release(before)
+	}
+	return err
+}
+
 // editDurably is edit for a command. change returns the names of the libraries whose source has changed. They get versions,
 // and their rows become part of the open unit. It can raise engine.Conflict.
 func (ld *loader) editDurably(change func() (changed []string, err error)) error {
@@ -242,11 +261,8 @@ func (ld *loader) editDurably(change func() (changed []string, err error)) error
 		if err == nil {
 			err = ld.checkFiles()
 		}
-		if err == nil && ld.opt.Triggers != nil {
-			err = ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded)
-		}
 		if err == nil {
-			err = ld.modules.checkLayouts()
+			err = ld.admitEdit()
 		}
 		if err != nil {
 			return err

@@ -126,6 +126,15 @@ func TestDeployKnowsTheModuleOfAFile(t *testing.T) {
 	proctest.Tool(t, bin, "!nothing has changed: ERR Library 'tally' comes from loadmodule", "deploy", dir, "--to", n.Addr)
 }
 
+func TestRefusedLayoutKeepsTheTriggers(t *testing.T) {
+	const trigger = "redis.register_trigger{name = '%s', prefix = 'p', callback = function() redis.call('INCR', 'fired') end}"
+	c := serve(t)
+	c.Want("tally", "FUNCTION LOAD", tally+fmt.Sprintf(trigger, "old"))
+	c.Want("1", "TALLYUP k")
+	c.Want("ERR Type the-tally would misread...", "FUNCTION LOAD REPLACE", edited("'sum', 'calls'", "'calls', 'sum'")+fmt.Sprintf(trigger, "new"))
+	c.play("TRIGGER LIST => [[name old ...\nSET p 1 => OK\nGET fired => 1")
+}
+
 func TestLoadmoduleStopsTheStart(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	good := writeIn(t, dir, "tally.lua", tally)
