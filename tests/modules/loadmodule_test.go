@@ -221,8 +221,11 @@ func TestLoadmoduleInAGroup(t *testing.T) {
 		t.Helper()
 		g.AwaitWhole(t)
 		proctest.Await(t, "the failover", func() bool {
+			if g.Leader(t) == i {
+				return true
+			}
 			_, _ = g.Do(i, "CLUSTER", "FAILOVER")
-			return g.Leader(t) == i
+			return false
 		})
 		for node := range g.Nodes {
 			g.Dial(t, node).Await("...[library_name tally ...return '"+text+"'...", "FUNCTION LIST LIBRARYNAME tally WITHCODE ALL")
@@ -236,9 +239,9 @@ func TestLoadmoduleInAGroup(t *testing.T) {
 	}
 	lead(0, "first").play("TALLYUP k => 1\nACL DRYRUN ann TALLYUP k => OK")
 	start(1, edited("first", "second"))
-	start(2, "")
-	lead(0, "first")
 	g.Nodes[1].AwaitLog(t, "once a node that has it is the leader")
+	g.AwaitWhole(t)
+	start(2, "")
 	g.Nodes[2].AwaitLog(t, "this node has no line for it")
 	lead(1, "second").play("TALLYUP k => 2\nACL DRYRUN ann TALLYUP k => OK")
 	lead(0, "second").play("TALLYUP k => 3\nINFO => ...another node's file has replaced this text...")
