@@ -326,19 +326,22 @@ for side, highest in pairs{MIN = false, MAX = true} do
     end,
   }
   module.command{
-    syntax = 'EXBZPOP' .. side .. ' key... timeout:number',
+    syntax = 'EXBZPOP' .. side .. ' key [[other:key...] timeout:number]',
     summary = 'Removes and returns the member at one end of the first set that has one, or waits.',
     flags = {'blocking', 'fifo', 'allow-oom'}, errors = {timeout = 'ERR timeout is not an float or out of range'},
-    callback = function(keys, timeout)
-      check(timeout >= 0, 'ERR timeout is negative')
-      for _, key in ipairs(keys) do
+    callback = function(first, others, timeout)
+      -- The C module replicates this command without its timeout.
+      check(timeout or module.from_primary(), "ERR wrong number of arguments for 'exbzpop" .. side:lower() .. "' command")
+      check(not timeout or timeout >= 0, 'ERR timeout is negative')
+      for i = 0, others and #others or 0 do
+        local key = i == 0 and first or others[i]
         local set = (module.woken() and Set.find or Set.open)(key) -- a client that waits ignores a key of another type
         if set and set.rows:count() > 0 then
           module.replicate('EXZPOP' .. side, key)
           return {key, unpack(pop(set, 1, highest):list())}
         end
       end
-      return module.block(timeout)
+      return timeout and module.block(timeout)
     end,
   }
 end
