@@ -62,8 +62,13 @@ func ParseFloat(b []byte) (float64, bool) {
 	if f, ok := digits.ParseFraction(b); ok {
 		return f, true
 	}
-	if len(b) == 0 {
+	switch string(b) {
+	case "":
 		return 0, false
+	case "+inf": // the usual ends of a range
+		return math.Inf(1), true
+	case "-inf":
+		return math.Inf(-1), true
 	}
 	for _, c := range b {
 		if c == '_' || c <= ' ' {

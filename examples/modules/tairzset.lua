@@ -8,9 +8,10 @@ local NOT_INTEGER = 'ERR value is not an integer or out of range'
 local MAX_SCORES = 255
 local READ, WRITE, REMOVE = {'no-writes', 'fast'}, {'verbatim'}, {'verbatim', 'allow-oom'}
 
-local function parse(text)
+local function parse(text, problem)
   local scores = module.numbers(text, '#')
-  return scores and #scores <= MAX_SCORES and scores or nil
+  check(scores and #scores <= MAX_SCORES, problem)
+  return scores
 end
 
 local FORMATS = {'%.17g', '%.17g#%.17g', '%.17g#%.17g#%.17g'}
@@ -100,7 +101,7 @@ module.command{
     check(not (nx and xx), 'ERR XX and NX options at the same time are not compatible')
     check(not incr or #members == 1, 'ERR INCR option supports a single increment-element pair')
     for i = 1, #scores do
-      scores[i] = check(parse(scores[i]), BAD_SCORE)
+      scores[i] = parse(scores[i], BAD_SCORE)
       check(#scores[i] == #scores[1], BAD_SCORE)
     end
     if incr then return increment(key, members[1], scores[1], nx, xx) end
@@ -119,7 +120,7 @@ module.command{
   syntax = 'EXZINCRBY key increment member',
   summary = 'Adds to the scores of a member, and returns them.',
   flags = WRITE,
-  callback = function(key, text, member) return increment(key, member, check(parse(text), BAD_SCORE)) end,
+  callback = function(key, text, member) return increment(key, member, parse(text, BAD_SCORE)) end,
 }
 
 -- Single members
@@ -188,7 +189,7 @@ for name, reverse in pairs{EXZRANK = false, EXZREVRANK = true} do
     summary = 'Returns the rank at which these scores would be inserted.',
     flags = READ,
     callback = function(key, text)
-      local set, scores = Set.open(key), parse(text)
+      local set, scores = Set.open(key), module.numbers(text, '#')
       if not set or not scores then return nil end
       check(#scores == set.width, BAD_SCORE)
       local below = set.rows.order:first(scores) - 1
@@ -207,7 +208,7 @@ end
 
 local function score_bound(text)
   local open = string.byte(text) == 40 -- (
-  return check(parse(open and string.sub(text, 2) or text), 'ERR min or max is not a float'), open
+  return parse(open and string.sub(text, 2) or text, 'ERR min or max is not a float'), open
 end
 
 local function by_score(key, min, max)

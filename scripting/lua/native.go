@@ -72,6 +72,9 @@ func (c *Call) Texts(dst [][]byte) (all bool) {
 // Wanted reports whether the caller uses a result. A call that is a statement does not.
 func (c *Call) Wanted() bool { return c.t.ci[c.t.depth].results != 0 }
 
+// Results returns how many results the caller uses, or -1 if it takes all.
+func (c *Call) Results() int { return int(c.t.ci[c.t.depth].results) }
+
 // Has reports whether argument i is there and not nil.
 func (c *Call) Has(i int) bool { return i <= c.n && c.t.stack[c.base+i-1].n != tagNil }
 

@@ -34,7 +34,7 @@ func (s *Spare) reuse(n, whole int) []byte {
 		return nil
 	}
 	i := slices.IndexFunc(s.bufs, func(b []byte) bool { return cap(b) >= n })
-	if i < 0 || cap(s.bufs[i]) > 2*max(n, whole) {
+	if i < 0 || cap(s.bufs[i]) > max(n, whole)*9/4 { // a writer may have grown it by more than 2x for as many bytes
 		return nil
 	}
 	b := s.bufs[i]

@@ -71,7 +71,7 @@ func (w *Writer) grow(n int) {
 	have := len(w.Buf)
 	size := max(have+n+frame, w.expected) // a client's pipelines tend to be alike
 	w.expected = 0
-	if size > minSpare {
+	if size > minSpare/4 { // it can take a buffer above minSpare
 		if b := w.Spare.reuse(size, size); b != nil {
 			b = append(b, w.Buf...)
 			w.Spare.put(w.Buf)

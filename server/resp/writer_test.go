@@ -108,7 +108,11 @@ func TestWritersShareBuffers(t *testing.T) {
 
 // A connection releases a long buffer after each batch. The next batch must get it back, however many replies fill it.
 func TestLongRepliesReuseTheirBuffer(t *testing.T) {
-	for _, c := range []struct{ replies, size int }{{1, 20 << 10}, {30, 1 << 10}, {100, 1 << 10}, {1, 1 << 20}} {
+	cases := []struct{ replies, size int }{{1, 20 << 10}, {30, 1 << 10}, {100, 1 << 10}, {1, 1 << 20}}
+	for replies := 600; replies < 5000; replies += 37 { // some end just after the buffer has grown
+		cases = append(cases, struct{ replies, size int }{replies, 19})
+	}
+	for _, c := range cases {
 		w, value := Writer{Spare: &Spare{}}, make([]byte, c.size)
 		if n := testing.AllocsPerRun(20, func() {
 			for range c.replies {

@@ -146,10 +146,10 @@ func (t *tableType) cell(r *table.Reader, column int) (table.Type, table.Cell) {
 	return r.Type(column), r.Cell(column)
 }
 
-// pushRow pushes the columns of a row, and returns their number. The caller has checked the stack for MaxColumns, and holds the limit.
+// pushRow pushes those columns of a row that Lua will use, and returns their number. checkRowStack and Hold precede it.
 func (hs *API) pushRow(c *lua.Call, t *tableType, key, row []byte, withKey bool) (n int) {
-	r := table.Read(key, row)
-	for column := range max(r.Columns(), len(t.columns)) {
+	r, wanted := table.Read(key, row), c.Results()
+	for column := 0; column < max(r.Columns(), len(t.columns)) && n != wanted; column++ {
 		if withKey || column != r.Key() {
 			typ, cell := t.cell(&r, column)
 			c.Push(hs.cellValue(c, typ, cell))
