@@ -199,6 +199,12 @@ func profile(t *testing.T) {
 	record(modules, 400_000, "--pipeline", 32, "--keyspace", 1_000_000, "--command=R.SETBIT bitmap %{uniform} 1",
 		"--command=BF.ADD filter %{uniform}", "--command=BF.EXISTS filter %{uniform}", "--command=TS.ADD series * 1 ON_DUPLICATE LAST",
 		"--command=ARSET array %{uniform} value", "--command=ARGET array %{uniform}")
+	ports := measure.Config{Fsync: "everysec"}
+	for _, name := range []string{"tairstring", "tairzset"} {
+		ports.Evald = append(ports.Evald, "--set", "loadmodule="+measure.Root+"/examples/modules/"+name+".lua")
+	}
+	record(ports, 400_000, "--pipeline", 32, "--keyspace", 10_000, "--command=EXSET s:%{uniform} 1 EX 100", "--command=EXGET s:%{uniform}",
+		"--command=EXZADD z %{uniform}#1 m%{uniform}", "--command=EXZRANK z m%{uniform}", "--command=EXZRANGE z 50 59 WITHSCORES")
 	record(measure.Config{}, 100_000, "--pipeline", 1)
 	record(measure.Config{Fsync: "always"}, 100_000, "--pipeline", 16)
 	s := start(measure.Config{Fsync: "everysec"})

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/engine/rdb"
 )
 
 func TestGuideOfTables(t *testing.T) {
@@ -27,6 +29,17 @@ func TestGuideOfTables(t *testing.T) {
 		c.Want("2970", "BOARD.DROP", prefix+"large", "99")
 		c.Want("["+long+" -0]", "BOARD.TOP", prefix+"long", "1")
 	}
+}
+
+func TestGuideOfPorts(t *testing.T) {
+	c := serve(t)
+	playGuide(c, blocks(t, "replace-a-module.md")[1:])
+	payload := c.Try("DUMP race")
+	if v, err := rdb.Decode([]byte(payload)); err != nil || v.Module.Name != "rankboard" || len(v.Module.Fields) != 5 {
+		t.Errorf("the dump is %+v, %v", v.Module, err)
+	}
+	c.Want("OK", "RESTORE copy 0", payload)
+	c.Want("[bob 9 ann 7.5]", "RANK.TOP copy 5")
 }
 
 const tableLab = `#!lua name=lab
