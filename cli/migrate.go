@@ -27,7 +27,7 @@ func (a *App) migrateCommand() *cli.Command {
 			&cli.BoolFlag{Name: "check", Usage: "print the preflight report and change nothing"},
 			&cli.BoolFlag{Name: "cutover", Usage: "then make --to the primary, and --from its replica"},
 			&cli.BoolFlag{Name: "back", Usage: "undo a cutover, with all writes since: make --from the primary again"},
-			&cli.BoolFlag{Name: "replace", Usage: "allow the full sync to delete the target's keys and libraries; those that Redis cannot hold stay"},
+			&cli.BoolFlag{Name: "replace", Usage: "allow the full sync to delete the target's keys, and the libraries that Redis can hold"},
 			&cli.BoolFlag{Name: "force", Usage: "accept the risks in the preflight report"},
 			&cli.BoolFlag{Name: "no-verify", Usage: "skip the comparison of all keys"},
 			&cli.StringFlag{Name: "link-addr", Usage: "the `HOST:PORT` at which the target reaches the source, if that differs"},

@@ -27,7 +27,8 @@ func (ld *loader) ownLibraries() map[string]bool {
 	return own
 }
 
-// addReceived is addLibraries for a command. Redis does not know which names are taken here, so its libraries replace others, except modules.
+// addReceived is addLibraries for a command. Redis does not know which names are taken here, so its libraries replace others,
+// except modules.
 func (ld *loader) addReceived(sources []string, replace bool) ([]string, error) {
 	from := ld.opt.KS.ReplayedFrom
 	if from == nil {

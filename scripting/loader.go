@@ -24,6 +24,7 @@ type loader struct {
 	loadEnv    *lua.Table                // the globals of top-level code
 
 	files        []ModuleFile // of this node's loadmodule lines
+	refusedAt    byte         // the usable store format when their last deployment failed, or 0
 	deploysFiles bool         // the running edit does
 
 	// The state of a load.

@@ -147,6 +147,7 @@ func (r *Runtime) closeModuleFiles() {
 // other node has files. Then an earlier text counts as a change, and a module without a line is removed if nothing needs it.
 func (r *Runtime) DeployModuleFiles(alone bool) (deployed []string, _ error) {
 	ld := &r.loader
+	ld.refusedAt = 0
 	var sources, paths []string
 	for _, f := range ld.files {
 		stored := cmp.Or(ld.libs.byName[f.Library], &library{})
@@ -167,6 +168,7 @@ func (r *Runtime) DeployModuleFiles(alone bool) (deployed []string, _ error) {
 			ld.files[i].refused = err
 		}
 		if err != nil {
+			ld.refusedAt = ld.opt.KS.UsableFormat()
 			return nil, fmt.Errorf("loadmodule %s: %s", strings.Join(paths, ", "), strings.TrimPrefix(err.Error(), "ERR "))
 		}
 	}
@@ -178,6 +180,11 @@ func (r *Runtime) DeployModuleFiles(alone bool) (deployed []string, _ error) {
 		}
 	}
 	return paths, nil
+}
+
+// ModuleFilesMayPass reports whether DeployModuleFiles has failed, and a newer store format has become usable since.
+func (r *Runtime) ModuleFilesMayPass() bool {
+	return r.loader.refusedAt != 0 && r.loader.refusedAt < r.loader.opt.KS.UsableFormat()
 }
 
 // withoutFiles prepares the sources that a command or an RDB file brings. It leaves out those that a file of this node provides, if they

@@ -107,12 +107,18 @@ func (s *Server) viewChanged() {
 }
 
 // raiseFormat records in the store that all members read a newer format. From then on the features of that format work while members
-// are down, under any leader.
+// are down, under any leader. A module file may have waited for that, or for the other shards.
 func (s *Server) raiseFormat() {
 	m := &s.member
-	if m.inCluster() && m.view.Format > uint64(s.ks.Format()) && m.leads && m.handover == nil && !s.env.Loading &&
-		s.paused.until == 0 && !s.freezer.active() && s.env.RefuseWrites == nil && !s.ending.leaving {
+	if !m.inCluster() || !m.leads || m.handover != nil || s.env.Loading || s.paused.until != 0 || s.freezer.active() ||
+		s.env.RefuseWrites != nil || s.ending.leaving {
+		return
+	}
+	if m.view.Format > uint64(s.ks.Format()) {
 		s.ks.RaiseFormat()
+	}
+	if s.scripts.ModuleFilesMayPass() {
+		s.ownUnit(func() { deployAsLeader(s.scripts, s.opts.Log) })
 	}
 }
 

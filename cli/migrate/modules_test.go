@@ -94,8 +94,17 @@ func TestExpiryTimesOfACModule(t *testing.T) {
 		{m.From, 5000, 9000, true, 0},
 	} {
 		side := func(at int) []resp.Value { return []resp.Value{resp.IntegerValue(at), payload, resp.NullValue()} }
-		v := &verifier{Migration: m, port: tt.port, settling: true}
-		list, err := v.differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) { return side(tt.from), side(tt.to), nil })
+		v := &verifier{Migration: m, port: tt.port, expiries: map[string][2]int64{}}
+		compare := func(from, to int) ([]string, error) {
+			return v.differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) { return side(from), side(to), nil })
+		}
+		for _, to := range []int{70_000, 80_000} { // the key is being written
+			if list, _ := compare(10_000, to); len(list) == 0 || v.lateBy != 0 {
+				t.Errorf("%+v: times that change between the reads pass, late by %v", tt, v.lateBy)
+			}
+		}
+		compare(tt.from, tt.to)
+		list, err := compare(tt.from, tt.to)
 		if err != nil || (len(list) > 0) != tt.differs || v.lateBy != tt.lateBy {
 			t.Errorf("%+v: the differing keys are %q, late by %v, %v", tt, list, v.lateBy, err)
 		}

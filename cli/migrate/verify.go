@@ -39,17 +39,18 @@ type verifier struct {
 	shown    time.Time
 
 	codecs   engine.ModuleCodecs
-	deployed map[string]bool   // the types that libraries declare
-	port     *Server           // the side that has them, if the other does not
-	lossy    map[string]string // a key for each of them whose callbacks do not keep all fields
-	settling bool              // the keys are being compared again
-	lateKey  string            // the key whose expiry is furthest behind on the side of the port
+	deployed map[string]bool     // the types that libraries declare
+	port     *Server             // the side that has them, if the other does not
+	lossy    map[string]string   // a key for each of them whose callbacks do not keep all fields
+	expiries map[string][2]int64 // of the suspects that are late, at their last comparison
+	lateKey  string              // the key whose expiry is furthest behind on the side of the port
 	lateBy   time.Duration
 }
 
 // Verify compares the value and the expiry of every key of both servers, and their libraries.
 func (m *Migration) Verify(ctx context.Context) error {
-	v := &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{}}
+	v := &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{},
+		expiries: map[string][2]int64{}}
 	both, err := m.From.info("keyspace")
 	to, failed := m.To.info("keyspace")
 	if err := cmp.Or(err, failed, v.findCodecs()); err != nil {
@@ -113,8 +114,7 @@ func (v *verifier) extra(keys []string) (list []string, err error) {
 
 // settle clears the suspects, or names those that really differ.
 func (v *verifier) settle(ctx context.Context) (err error) {
-	v.settling = true
-	defer func() { v.settling = false }()
+	defer clear(v.expiries)
 	paused := func(commands [][]string) (from, to []resp.Value, err error) { return v.readPaused(ctx, commands) }
 	for keys := range slices.Chunk(v.suspects, pageKeys) {
 		for round := 0; len(keys) > 0; round++ {
@@ -190,7 +190,11 @@ func (v *verifier) alignExpiry(key string, from, to int64) (int64, int64) {
 	if v.port == v.From {
 		late = -late
 	}
-	if v.port == nil || min(from, to) <= 0 || late < -expirySlack || late > expirySlack && !v.settling {
+	if v.port == nil || min(from, to) <= 0 || late < -expirySlack {
+		return from, to
+	}
+	if times := [2]int64{from, to}; late > expirySlack && v.expiries[key] != times { // a write may have come between the two reads
+		v.expiries[key] = times
 		return from, to
 	}
 	if by := time.Duration(min(late, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond; late > expirySlack && by > v.lateBy {

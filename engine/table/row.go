@@ -13,6 +13,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // Type is the type of a column.
@@ -248,6 +249,19 @@ func (r *Reader) Cell(column int) (c Cell) {
 		}
 	}
 	return c
+}
+
+// KeepLaterColumns returns row, or if the row that it replaces has the same columns and more, a copy with those. old may be nil.
+func KeepLaterColumns(row, old []byte) []byte {
+	s, wider := Schema(row), Schema(old)
+	if old == nil || wider.Columns() <= s.Columns() || wider.Key() != s.Key() || !bytes.HasPrefix(wider[2:], s[2:2+s.Columns()]) {
+		return row
+	}
+	joined, r := slices.Concat(old[:wider.Len()], row[s.Len():]), Read(nil, old)
+	for column := s.Columns(); column < wider.Columns(); column++ {
+		joined = wider.Type(column).Append(joined, r.Cell(column))
+	}
+	return joined
 }
 
 // AppendPosition appends bytes that sort as the row does in an index, and end with its key. found is false if the row is not in that index.

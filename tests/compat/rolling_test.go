@@ -111,15 +111,16 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		}
 	}
 	rotate()
+	module := filepath.Join(t.TempDir(), "tables.lua")
+	writeFile(t, module, tables)
 	for _, i := range []int{2, 0, 1} { // the leader, then two followers
 		cluster.Nodes[i].Signal(signal)
 		<-cluster.Nodes[i].Done
-		cluster.Start(t, i)
+		cluster.Start(t, i, "--set", "loadmodule="+module)
 		cluster.AwaitWhole(t)
 		upgraded[cluster.Addrs[i]] = true
 		if len(upgraded) == len(cluster.Addrs) {
-			cluster.DialLeader(t).Await("tables", "FUNCTION LOAD", tables)
-			cluster.DialLeader(t).Want("500", "FILL table")
+			cluster.DialLeader(t).Await("500", "FILL table") // the leader deploys the file that it has had to refuse
 		}
 		rotate()
 		if leader := cluster.Addrs[cluster.Leader(t)]; upgraded[leader] && len(upgraded) < len(cluster.Addrs) {

@@ -131,7 +131,8 @@ func TestRefusedLayoutKeepsTheTriggers(t *testing.T) {
 	c := serve(t)
 	c.Want("tally", "FUNCTION LOAD", tally+fmt.Sprintf(trigger, "old"))
 	c.Want("1", "TALLYUP k")
-	c.Want("ERR Type the-tally would misread...", "FUNCTION LOAD REPLACE", edited("'sum', 'calls'", "'calls', 'sum'")+fmt.Sprintf(trigger, "new"))
+	c.Want("ERR Type the-tally would misread...", "FUNCTION LOAD REPLACE",
+		edited("'sum', 'calls'", "'calls', 'sum'")+fmt.Sprintf(trigger, "new"))
 	c.play("TRIGGER LIST => [[name old ...\nSET p 1 => OK\nGET fired => 1")
 }
 
@@ -215,7 +216,8 @@ func TestLoadmoduleInAGroup(t *testing.T) {
 			return
 		}
 		dir := t.TempDir()
-		g.Start(t, i, "--config", writeIn(t, dir, "evald.conf", "user ann on nopass ~* +@tally\nloadmodule "+writeIn(t, dir, "tally.lua", source)))
+		module := writeIn(t, dir, "tally.lua", source)
+		g.Start(t, i, "--config", writeIn(t, dir, "evald.conf", "user ann on nopass ~* +@tally\nloadmodule "+module))
 	}
 	lead := func(i int, text string) conn {
 		t.Helper()

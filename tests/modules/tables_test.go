@@ -150,6 +150,7 @@ func TestChangingTables(t *testing.T) {
 			local T = module.type{name = 'm', version = `+version+`, `+upgrade+`
 				tables = {`+name+` = {columns = {`+columns+`}, key = 'k', indexes = {`+indexes+`}}}}
 			module.command{syntax = 'ADD key k n:number', callback = function(key, k, n) (T.open(key) or T.create(key)).t:set(k, n) end}
+			module.command{syntax = 'NOTE key k', callback = function(key, k) T.open(key).t:set(k, 0, 'note', {5}) end}
 			module.command{syntax = 'ALL key', flags = {'no-writes'}, callback = function(key) return T.open(key).t.x:slice(1, 2) end}`)
 	}
 	const columns, up, down, nothing = "t 'k:string', 'n:number'", "x = {'n'}", "x = {'-n'}", "upgrade = function() end,"
@@ -163,6 +164,11 @@ func TestChangingTables(t *testing.T) {
 	deploy("ERR ...would replace table t...", "2", "other 'k:string', 'n:number'", up, nothing)
 	deploy("m", "1", columns+", 'note:string', 'list:numbers'", up, "")
 	c.Want("[[k1 1  []] [k2 2  []]]", "ALL large")
+	c.Want("nil", "NOTE large k1")
+	deploy("m", "1", columns, up, "")
+	c.Want("nil", "ADD large k1 1")
+	deploy("m", "1", columns+", 'note:string', 'list:numbers'", up, "")
+	c.Want("[[k1 1 note [5]] [k2 2  []]]", "ALL large")
 	deploy("m", "1", columns, up, "")
 	deploy("ERR ...would misread...", "1", columns+", 'other:number'", up, "")
 

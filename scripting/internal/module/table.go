@@ -201,8 +201,13 @@ func (hs *API) tableSet(c *lua.Call) int {
 			row = schema.Type(column).Append(row, hs.checkCell(c, t.typ, column, column+2))
 		}
 	}
+	key := hs.checkRowKey(c, t, schema.Key()+2)
+	if m := hs.live(c, t.value); m.Version() == t.value.typ.Version {
+		old, _ := m.Map(t.id).Get(key)
+		row = table.KeepLaterColumns(row, old)
+	}
 	hs.scratch.row = keptScratch(row)
-	added := hs.setRow(c, &t.mapHandle, hs.checkRowKey(c, t, schema.Key()+2), row)
+	added := hs.setRow(c, &t.mapHandle, key, row)
 	c.Steps(len(row) / cellBytesPerStep)
 	return c.Return1(lua.Bool(added))
 }

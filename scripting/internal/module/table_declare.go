@@ -59,7 +59,8 @@ func (hs *API) declareTables(t *Type, d luaarg.Declaration) {
 	all := d.Get("tables", lua.KindTable).Table()
 	for _, name := range sortedNames(d, all, "the name of a table") {
 		d.Require(len(t.tables) < maxTables, "a type has at most 64 tables")
-		d.Require(!slices.Contains(t.fields, name) && hs.value.methods.GetStr(name).IsNil(), name+" is a field or a method, and cannot be a table")
+		d.Require(!slices.Contains(t.fields, name) && hs.value.methods.GetStr(name).IsNil(),
+			name+" is a field or a method, and cannot be a table")
 		declared := hs.declareTable(name, luaarg.Declare(d.Call, true, "module.type: table "+name, all.GetStr(name), "columns", "key", "indexes"))
 		for _, other := range t.tables {
 			d.Require(other.id != declared.id, "the names of the tables "+other.name+" and "+name+" have the same hash: change one")
