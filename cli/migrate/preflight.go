@@ -161,9 +161,18 @@ func (r *report) checkSettings() {
 func (r *report) checkCapacity(linked bool) error {
 	from, to := r.from, r.to
 	dropsLibraries, err := r.checkLibraries()
-	r.problem(!r.Replace && !linked && (to.info.keys() > 0 || dropsLibraries || to.info["role"] == "slave" ||
-		to.info["link_primary"] != "" || to.loading()),
-		"%s has keys, libraries or another primary, which the full sync would drop (--replace allows it)", r.To.Addr)
+	var dropped []string
+	if to.info.keys() > 0 || to.loading() {
+		dropped = append(dropped, "keys")
+	}
+	if dropsLibraries {
+		dropped = append(dropped, "libraries")
+	}
+	if to.info["role"] == "slave" || to.info["link_primary"] != "" {
+		dropped = append(dropped, "another primary")
+	}
+	r.problem(!r.Replace && !linked && len(dropped) > 0,
+		"%s has %s, which the full sync would drop (--replace allows it)", r.To.Addr, strings.Join(dropped, " and "))
 	for _, db := range from.info.databases() {
 		r.problem(int64(db) >= to.config.number("databases"), "the source uses database %d: raise databases on the target", db)
 	}

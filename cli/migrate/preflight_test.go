@@ -68,7 +68,7 @@ var preflightCases = []struct {
 	{"Redis 6", func(l *lab) { l.from.info["redis_version"] = "6.2.14" }, problem, "older than 7.0"},
 	{"Redis 10", func(l *lab) { l.from.info["redis_version"] = "10.0.0" }, silent, ""},
 	{"evald without replication", func(l *lab) { l.to.info["evald_version"] = "0.1.0" }, problem, "cannot replicate"},
-	{"target has keys", func(l *lab) { l.to.info["db3"] = "keys=1" }, problem, "--replace"},
+	{"target has keys", func(l *lab) { l.to.info["db3"] = "keys=1" }, problem, "has keys, which the full sync would drop (--replace"},
 	{"target has libraries", func(l *lab) { l.to.replies["FUNCTION LIST"] = array("lib") }, problem, "--replace"},
 	{"target is loading", func(l *lab) { l.to.info["loading"] = "1" }, problem, "--replace"},
 	{"target has keys, --replace", func(l *lab) { l.to.info["db0"], l.Replace = "keys=1", true }, silent, ""},
