@@ -23,6 +23,16 @@ const (
 	int64Field
 )
 
+var textKeys = func() (keys [maxFields][1]byte) {
+	for i := range keys {
+		keys[i][0] = byte(i)
+	}
+	return keys
+}()
+
+// textKey returns the key of a string field. A literal would be allocated on each write.
+func textKey(field int) []byte { return textKeys[field][:] }
+
 // declareFields reads the fields of module.type: names, each with an optional type after a colon.
 func (t *Type) declareFields(s *lua.State, d luaarg.Declaration) {
 	list := d.Get("fields", lua.KindTable).Table()
@@ -117,7 +127,7 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	case h.typ.fieldTypes[i] == int64Field && s.Affords(fieldBytes):
 		return s.NewInt64(int64(fieldBits(h.m.Buffer(0), i*fieldBytes))), true
 	case h.typ.fieldTypes[i] == stringField:
-		if text, _ := h.m.Map(stringFields).Get([]byte{byte(i)}); len(text) <= shortField && s.Affords(len(text)) {
+		if text, _ := h.m.Map(stringFields).Get(textKey(i)); len(text) <= shortField && s.Affords(len(text)) {
 			return s.NewString(text), true
 		}
 	}
@@ -138,7 +148,7 @@ func (h *valueHandle) SetField(name, v lua.Value) bool {
 			return true
 		}
 	case h.typ.fieldTypes[i] == stringField && v.IsString() && len(v.Bytes()) <= shortField:
-		return h.setShortText([]byte{byte(i)}, v.Bytes())
+		return h.setShortText(textKey(i), v.Bytes())
 	}
 	return false
 }
@@ -182,7 +192,7 @@ func (hs *API) getField(c *lua.Call) int {
 	}
 	at := h.fieldOffset(c)
 	if h.typ.fieldTypes[at/fieldBytes] == stringField {
-		if text := hs.entry(c, &mapHandle{h, stringFields}, []byte{byte(at / fieldBytes)}); !text.IsNil() {
+		if text := hs.entry(c, &mapHandle{h, stringFields}, textKey(at/fieldBytes)); !text.IsNil() {
 			return c.Return1(text)
 		}
 		return c.Return1(c.NewText(""))
@@ -201,7 +211,7 @@ func (hs *API) setField(c *lua.Call) int {
 		if !v.IsString() {
 			c.Errorf("field '%s' takes a string, not %s", c.CheckString(2), v.TypeName())
 		}
-		hs.setEntry(c, &mapHandle{h, stringFields}, []byte{byte(at / fieldBytes)}, v.Bytes())
+		hs.setEntry(c, &mapHandle{h, stringFields}, textKey(at/fieldBytes), v.Bytes())
 		return 0
 	}
 	var bits uint64

@@ -98,7 +98,7 @@ func (w Printer) moduleValue(t *Type, m *engine.ModuleValue) {
 		w.Text("; " + name + "=")
 		switch t.fieldTypes[i] {
 		case stringField:
-			text, _ := m.Map(stringFields).Get([]byte{byte(i)})
+			text, _ := m.Map(stringFields).Get(textKey(i))
 			w.clipped(text)
 		case int64Field:
 			w.Text(fmt.Sprint(int64(fieldBits(m.Buffer(0), i*fieldBytes))))
