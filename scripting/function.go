@@ -189,7 +189,7 @@ func (ld *loader) functionLoad(c *command.Ctx) error {
 	var names []string
 	err := ld.editDurably(func() (_ []string, err error) {
 		if names, err = ld.addReceived([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
-			ld.libs.journal.loaded = names[0]
+			ld.libs.journal.loaded = names[:1]
 		}
 		return names, err
 	})

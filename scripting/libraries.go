@@ -33,7 +33,7 @@ type libraries struct {
 type journal struct {
 	libraries map[string]*library
 	versions  map[string][]*version
-	loaded    string // the library that FUNCTION LOAD has brought, if that is the edit
+	loaded    []string // the libraries that FUNCTION LOAD or loadmodule has brought, if that is the edit
 }
 
 func newLibraries() *libraries {

@@ -148,7 +148,7 @@ func (r *Runtime) closeModuleFiles() {
 func (r *Runtime) DeployModuleFiles(alone bool) (deployed []string, _ error) {
 	ld := &r.loader
 	ld.refusedAt = 0
-	var sources, paths []string
+	var sources, paths, names []string
 	for _, f := range ld.files {
 		stored := cmp.Or(ld.libs.byName[f.Library], &library{})
 		text, replaced, fromFile := cutFileMark(stored.source)
@@ -159,11 +159,15 @@ func (r *Runtime) DeployModuleFiles(alone bool) (deployed []string, _ error) {
 			replaced = append(replaced[max(0, len(replaced)+1-maxReplaced):], textDigest(text))
 		}
 		sources, paths = append(sources, strings.Join(append([]string{f.Source + fileMark}, replaced...), " ")), append(paths, f.Path)
+		names = append(names, f.Library)
 	}
 	if len(sources) > 0 {
 		ld.deploysFiles = true
 		defer func() { ld.deploysFiles = false }()
-		err := ld.editDurably(func() ([]string, error) { return ld.addSources(sources, true) })
+		err := ld.editDurably(func() ([]string, error) {
+			ld.libs.journal.loaded = names
+			return ld.addSources(sources, true)
+		})
 		for i := range ld.files {
 			ld.files[i].refused = err
 		}

@@ -85,9 +85,9 @@ func (d *Dispatcher) store(library string, row *libraryRow) {
 	d.catalog.set(library, row)
 }
 
-// Deploy is called when the running unit has loaded, reloaded or removed these libraries. loaded is the one that FUNCTION LOAD has
-// named, or "". After an error the caller must restore them. It can raise engine.Conflict.
-func (d *Dispatcher) Deploy(libraries []string, loaded string) error {
+// Deploy is called when the running unit has loaded, reloaded or removed these libraries. loaded are those that FUNCTION LOAD or
+// loadmodule has named. After an error the caller must restore them. It can raise engine.Conflict.
+func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 	waiting := slices.DeleteFunc(d.code.Waiting(libraries), func(name string) bool {
 		return d.catalog.rows[name] == nil || !d.catalog.rows[name].Functions
 	})
@@ -121,7 +121,7 @@ func (d *Dispatcher) Deploy(libraries []string, loaded string) error {
 		}
 		row := &libraryRow{Owner: old.Owner}
 		if d.code.RunsAsOwner(library) {
-			row.Functions, row.Granted, rows[i] = true, old.Granted || library == loaded, row
+			row.Functions, row.Granted, rows[i] = true, old.Granted || slices.Contains(loaded, library), row
 		}
 		for _, r := range d.code.Registrations(library) {
 			switch {

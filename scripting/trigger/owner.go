@@ -2,7 +2,7 @@ package trigger
 
 // The owner of a library: who may change its code, and whose permissions its functions with the flag run-as-owner have.
 //
-// Such functions get these permissions only from a user who names the code: by FUNCTION LOAD of that library, or by TRIGGER OWNER.
+// Such functions get these permissions only from a user who names the code: by FUNCTION LOAD, loadmodule or TRIGGER OWNER.
 // A restore, an import and a rollback may bring code that another user wrote or owned, so they keep a grant but never make one.
 
 import (

@@ -27,7 +27,7 @@ module.command{syntax = 'TALLYUP key', callback = function(key)
   v.sum, v.calls = v.sum + step(), v.calls + 1
   return v.sum
 end}
-module.command{syntax = 'TALLYTEXT', flags = {'no-writes'}, callback = function() return 'first' end}
+module.command{syntax = 'TALLYTEXT', flags = {'no-writes', 'run-as-owner'}, callback = function() return 'first' end}
 `
 
 func edited(old, text string) string { return strings.Replace(tally, old, text, 1) }
