@@ -118,7 +118,11 @@ func (s *Server) lacks(commands []string) (missing []string, err error) {
 // modules names what the target lacks of each module of the source. Commands count even if no client has called them: a module may
 // replicate one of its commands as another. A port need not have the name of its original.
 func (v *inventory) modules() error {
-	for _, name := range v.from.modules {
+	modules := v.from.modules
+	if v.from.isEvald() { // the others are bundled or replicated. The checks of commands and types name what is in use
+		modules = v.from.fromFiles
+	}
+	for _, name := range modules {
 		list, _ := v.From.do("COMMAND", "LIST", "FILTERBY", "MODULE", name) // if it is refused, only the name is compared
 		commands := texts(list)
 		slices.Sort(commands)
@@ -128,7 +132,7 @@ func (v *inventory) modules() error {
 		}
 		has := len(missing) < len(commands) || slices.Contains(v.to.modules, name)
 		switch names := strings.Join(missing, " "); {
-		case names == "" || v.from.isEvald(): // it always has the bundled modules. checkCommands names the commands in use
+		case names == "":
 			v.add(!has, false, "the target lacks the module %q", name)
 		case has:
 			v.add(true, false, "the target lacks these commands of the module %q: %s", name, names)

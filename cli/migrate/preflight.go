@@ -21,6 +21,7 @@ import (
 type survey struct {
 	info, config fields
 	modules      []string
+	fromFiles    []string      // those among them that loadmodule has loaded
 	clock        time.Duration // ahead of this machine's
 }
 
@@ -39,6 +40,9 @@ func (s *Server) survey() (v survey, err error) {
 			v.modules = append(v.modules, "ReJSON")
 		default:
 			v.modules = append(v.modules, name)
+			if respclient.Fields(module)["path"].String() != "" {
+				v.fromFiles = append(v.fromFiles, name)
+			}
 		}
 	}
 	now, err := s.do("TIME")
@@ -190,7 +194,9 @@ func (r *report) checkMemory() {
 func (r *report) checkCommands() error {
 	request := []string{"COMMAND", "INFO", "ping"}
 	for _, field := range slices.Sorted(maps.Keys(r.from.info)) {
-		if name, ok := strings.CutPrefix(field, "cmdstat_"); ok && !strings.HasPrefix(r.from.info[field], "calls=0,") {
+		name, ok := strings.CutPrefix(field, "cmdstat_")
+		ours := name == "ft._list" || name == "trigger|list" // the preflight calls these
+		if ok && !ours && !strings.HasPrefix(r.from.info[field], "calls=0,") {
 			request = append(request, name)
 		}
 	}

@@ -27,6 +27,14 @@ func calledCommand(calls, flag string) func(*lab) {
 	}
 }
 
+// evaldModule makes the source an evald with a module that the target lacks.
+func evaldModule(path string) func(*lab) {
+	return func(l *lab) {
+		l.from.becomeEvald()
+		l.from.replies["MODULE LIST"] = "*1\r\n" + array("name", "ring", "path", path)
+	}
+}
+
 // moduleKey gives the source a key of a module's type. restored is the target's reply to RESTORE.
 func moduleKey(restored string) func(*lab) {
 	return func(l *lab) {
@@ -91,6 +99,12 @@ var preflightCases = []struct {
 	{"missing write command", calledCommand("3", "write"), risk, `"x.y"`},
 	{"missing read command", calledCommand("3", "readonly"), warning, `"x.y"`},
 	{"missing unused command", calledCommand("0", "write"), silent, ""},
+	{"the preflight's own command", func(l *lab) {
+		calledCommand("0", "readonly")(l)
+		l.from.info["cmdstat_ft._list"] = "calls=1,usec=1"
+	}, silent, ""},
+	{"evald's bundled module", evaldModule(""), silent, ""},
+	{"evald's module file", evaldModule("ring.lua"), warning, `lacks the module "ring"`},
 	{"known type", moduleKey("+OK"), silent, ""},
 	{"unknown type", moduleKey("-ERR Bad data format"), risk, "of type graphdata"},
 	{"type, target is read-only", moduleKey("-READONLY replica"), silent, ""},
