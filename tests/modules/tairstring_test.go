@@ -91,7 +91,7 @@ func randomTairCall(r *rand.Rand) []string {
 // The C module and its port get the same calls. A second Redis with the C module is a replica of the port.
 func TestTairStringAgainstC(t *testing.T) {
 	if *tairString == "" {
-		t.Skip("needs -tairstring with the path of the C module")
+		t.Skip("needs TairString: make tairstring")
 	}
 	start := func() conn { return dial(t, redistest.Redis88.Start(t, "--loadmodule", *tairString)) }
 	theirs, replica, ours, r := start(), start(), serveTairString(t), rand.New(rand.NewPCG(testseed.FirstOr(1), 2))
