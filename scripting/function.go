@@ -62,7 +62,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 					Tips:       []string{"request_policy:all_shards", "response_policy:one_succeeded"}},
 				{Name: "list", Arity: -2, Since: "7.0.0", Do: r.loader.functionList,
 					Flags:      command.NoScript,
-					Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE] [ALL]",
+					Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE] [ALL|LOADED]",
 					Summary:    "Returns information about all libraries.",
 					Complexity: "O(N) where N is the number of functions",
 					Tips:       []string{"nondeterministic_output_order"}},
@@ -321,18 +321,19 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 	return nil
 }
 
-// functionList describes libraries. FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] [ALL]
+// functionList describes libraries. FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] [ALL|LOADED]
 //
-// ALL, an extension, adds the bundled libraries and those of loadmodule, and fields that clients of Redis do not know.
+// ALL, an extension, adds the bundled libraries and those of loadmodule, and fields that clients of Redis do not know. LOADED is
+// ALL without the bundled libraries.
 func (ld *loader) functionList(c *command.Ctx) error {
 	var pattern []byte
-	withCode, all := false, false
+	withCode, all, bundled := false, false, false
 	for i := 2; i < len(c.Args); i++ {
 		switch {
 		case !withCode && c.Is(i, "withcode"):
 			withCode = true
-		case !all && c.Is(i, "all"):
-			all = true
+		case !all && (c.Is(i, "all") || c.Is(i, "loaded")):
+			all, bundled = true, c.Is(i, "all")
 		case pattern == nil && c.Is(i, "libraryname"):
 			if i+1 >= len(c.Args) {
 				return command.Error("ERR library name argument was not given")
@@ -345,7 +346,10 @@ func (ld *loader) functionList(c *command.Ctx) error {
 	}
 	list := ld.libs.deployed()
 	if all {
-		list = append(ld.libs.all(), ld.bundle().libraries...)
+		list = ld.libs.all()
+	}
+	if bundled {
+		list = append(list, ld.bundle().libraries...)
 	}
 	if pattern != nil {
 		list = slices.DeleteFunc(list, func(l *library) bool { return !glob.MatchFold(pattern, []byte(l.name)) })
@@ -541,6 +545,8 @@ KILL FORCE
 LIST ALL
     Also list the bundled libraries, and what each library has besides functions:
     its version, commands, exports, and the libraries that it requires.
+LIST LOADED
+    Like LIST ALL, without the bundled libraries.
 ROLLBACK <LIBRARY NAME> [VERSION]
     Roll back to an earlier version of the library: the one before the current one, or the given one.
     A deleted library is restored.

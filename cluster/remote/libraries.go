@@ -57,11 +57,11 @@ func WarnOfUnowned(w io.Writer, c *respclient.Client) {
 }
 
 // LoadedSources returns the code of the libraries that an evald runs, without the bundled ones. Unlike FUNCTION DUMP it has the modules of
-// loadmodule lines, so tools get their commands and types from it. It returns none if the server lacks or refuses FUNCTION LIST ALL.
+// loadmodule lines, so tools get their commands and types from it. It returns none if the server lacks or refuses FUNCTION LIST LOADED.
 func LoadedSources(do func(args ...string) (resp.Value, error)) (sources []string) {
-	v, _ := do("FUNCTION", "LIST", "WITHCODE", "ALL")
+	v, _ := do("FUNCTION", "LIST", "WITHCODE", "LOADED")
 	for _, e := range v.Array() {
-		if lib := respclient.Fields(e); lib["bundled"].Integer() == 0 && lib["engine"].String() == "LUA" { // else it is set aside
+		if lib := respclient.Fields(e); lib["engine"].String() == "LUA" { // else it is set aside
 			sources = append(sources, lib["library_code"].String())
 		}
 	}
