@@ -152,7 +152,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		so.Log = slog.New(shardLog{log.Handler(), process.shard})
 	}
 	defer so.Certificates.Watch(so.Log)()
-	archiver, err := openArchive(start, durable, so.Log)
+	archiver, err := openArchive(start, so.Dir, durable, so.Log)
 	if err != nil {
 		return start.Blame("archive-url", err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/evald/evald/server/config"
 )
 
-// openArchive returns nil if archive-url is not set. The caller closes the archiver after the store.
-func openArchive(start *config.Table, durable bool, log *slog.Logger) (*archive.Archiver, error) {
+// openArchive returns nil if archive-url is not set. dir has the store. The caller closes the archiver after the store.
+func openArchive(start *config.Table, dir string, durable bool, log *slog.Logger) (*archive.Archiver, error) {
 	v := &start.Archive
 	if v.URL == "" {
 		return nil, nil
@@ -39,8 +39,8 @@ func openArchive(start *config.Table, durable bool, log *slog.Logger) (*archive.
 			return nil, errors.New("the archive must be outside the data directory")
 		}
 	}
-	return archive.Start(archive.Options{Bucket: b, Path: path, Dir: start.Dir, CheckpointEvery: time.Duration(v.Interval) * time.Second,
-		Retention: time.Duration(v.Retention) * time.Second, BufferBytes: v.BufferSize, Log: log}), nil
+	return archive.Start(archive.Options{Bucket: b, Path: path, Dir: dir, NodeDir: start.Dir, BufferBytes: v.BufferSize, Log: log,
+		CheckpointEvery: time.Duration(v.Interval) * time.Second, Retention: time.Duration(v.Retention) * time.Second}), nil
 }
 
 // tapOf returns what takes the commits of a server's store, or nil.

@@ -24,7 +24,8 @@ import (
 type Options struct {
 	Bucket          bucket.Bucket
 	Path            string // of a bucket in a directory; "" for any other
-	Dir             string // the data directory
+	Dir             string // the data directory of the store, which no other archiver may use
+	NodeDir         string // that of the node, which its shards share; "": Dir
 	CheckpointEvery time.Duration
 	Retention       time.Duration // 0: for ever
 	BufferBytes     int

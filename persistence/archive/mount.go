@@ -4,6 +4,7 @@ package archive
 // has seen its archive. Runs on the archiver's goroutine.
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -33,8 +34,10 @@ func mountPoint(path string) string {
 	return resolved
 }
 
+func (a *Archiver) placePath() string { return filepath.Join(cmp.Or(a.NodeDir, a.Dir), placeFile) }
+
 func (a *Archiver) readPlace() (p place) {
-	text, _ := os.ReadFile(filepath.Join(a.Dir, placeFile))
+	text, _ := os.ReadFile(a.placePath())
 	_ = json.Unmarshal(text, &p) // without it, nothing is known
 	return p
 }
@@ -49,14 +52,14 @@ func (a *Archiver) notePlace() {
 	}
 	now := place{a.Path, mountPoint(a.Path)}
 	a.placed = a.readPlace() == now ||
-		files.Replace(filepath.Join(a.Dir, placeFile), func(f *os.File) error { return json.NewEncoder(f).Encode(now) }) == nil
+		files.Replace(a.placePath(), func(f *os.File) error { return json.NewEncoder(f).Encode(now) }) == nil
 }
 
 // mayCreate says whether to begin an archive where there is none. One that was emptied under this process, on the same mount, is repaired.
 func (a *Archiver) mayCreate() error {
 	if known := a.readPlace(); a.Path != "" && known.Path == a.Path && !(a.placed && known.Mount == mountPoint(a.Path)) {
 		return fmt.Errorf("the archive that this server has used is not in %s: mount its file system. To begin a new archive there, remove %s",
-			a.Path, filepath.Join(a.Dir, placeFile))
+			a.Path, a.placePath())
 	}
 	a.placed = false
 	return nil

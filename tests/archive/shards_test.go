@@ -104,6 +104,46 @@ func TestEachShardToItsNewestInstant(t *testing.T) {
 	holds(next.Addrs[0], "late")
 }
 
+func TestShardsOfANodeStopDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	bin, root := build(t), filepath.Join(t.TempDir(), "archive")
+	move := func(from, to string) {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := proctest.StartShards(t, bin, 2, 1, "--set", "archive-url=file://"+root)
+	keys := []string{"b", "a"}
+	for shard := range keys {
+		archived(t, s.Addr(shard, 0))
+	}
+	move(root, root+".away")
+	if err := os.WriteFile(root, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for shard, key := range keys {
+		want(t, s.Addr(shard, 0), "OK", "SET", key, "v")
+	}
+	during := host.FormatTime(serverTime(t, s.Addrs[0]) + 10_000) // the clocks of shards differ
+	shutDown(s.Nodes[0])
+	os.Remove(root)
+	move(root+".away", root)
+	s.Start(t, 0)
+	s.AwaitWhole(t)
+	for shard := range keys {
+		archived(t, s.Addr(shard, 0))
+		want(t, s.Addr(shard, 0), "archive_gaps:0", "INFO", "persistence")
+	}
+	shutDown(s.Nodes[0])
+	dir := t.TempDir()
+	proctest.Tool(t, bin, "--shards 2", "restore", "--from", "file://"+root, "--until", during, "--dir", dir)
+	addr, stop := openShards(t, bin, dir, 2)
+	defer stop()
+	for _, key := range keys {
+		want(t, addr, "^v$", "GET", key)
+	}
+}
+
 func TestShardsJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	bin, root := build(t), t.TempDir()
