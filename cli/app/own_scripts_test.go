@@ -64,7 +64,8 @@ func TestBringYourScripts(t *testing.T) {
 	port := func(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
 	source := proctest.FreeAddr(t)
 	const compare = "--against traffic/scripts"
-	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), " 10s", " 2s", "--pace 1", "--pace 100",
+	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), "--pace 1", "--pace 100",
+		"--duration 10s", "--duration 2s", // the profile keeps its time, which must outlast the start of the benchmark
 		"redis.example.com:6379", source+" --max-mb 1",
 		compare, compare+" --rounds 8 --requests 1000 --threshold run=1000%") // timings are not tested
 	save := func(name, text string) {
