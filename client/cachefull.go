@@ -18,7 +18,11 @@ const peekConcurrency = 8
 // isFull reports whether the server has refused a write for lack of space.
 func isFull(err error) bool {
 	reply, ok := errors.AsType[redis.Error](err)
-	return ok && (strings.HasPrefix(reply.Error(), "OOM ") || strings.HasPrefix(reply.Error(), "MISCONF "))
+	if !ok {
+		return false
+	}
+	code, _, _ := strings.Cut(reply.Error(), " ")
+	return code == "OOM" || code == "MISCONF" || code == "NOCALLID"
 }
 
 // peek reads an entry without a lease. The outcome is nil unless the entry is fresh and can be decoded.

@@ -24,8 +24,8 @@
 //
 // If a function is not loaded ("Function not found", NOSCRIPT), it is loaded and called again, because it
 // cannot have run. A write whose reply is lost is retried only with a call id, which makes evald apply it once.
-// If the server takes no ids, or the retries fail too, the call returns [ErrUnknownOutcome]. Calls that are safe
-// to repeat say so, and the types of this package repeat those themselves.
+// If the server takes no ids, or the retries fail too, the call returns an [UnknownOutcomeError]. [WithCallID] repeats it later.
+// Calls that are safe to repeat say so, and the types of this package repeat those themselves.
 //
 // A call returns at most 50 ms after its context ends, even if the server is silent and go-redis keeps waiting.
 //
@@ -69,6 +69,14 @@ var (
 	ErrUnknownOutcome = safecall.ErrUnknownOutcome
 )
 
+// UnknownOutcomeError is an [ErrUnknownOutcome] with the write's call id.
+type UnknownOutcomeError = safecall.UnknownOutcomeError
+
+// WithCallID returns a context for one write, such as [Client.Sequence] or [Board.Submit]. The write has this call id, for example
+// an order number, instead of an automatic one. For the server's call-id-ttl, a repeat with the same id and arguments gets the first reply.
+// Another write with the id fails with CALLID, so do not pass the context to a lock or a worker.
+func WithCallID(ctx context.Context, id string) context.Context { return safecall.WithCallID(ctx, id) }
+
 // Options are the options of a Client. The zero value is ready for use.
 type Options struct {
 	// Scripts calls every function as a script (EVALSHA) instead of by FCALL. It is for users who may not
@@ -110,7 +118,7 @@ func (c *Client) Redis() redis.UniversalClient { return c.rdb }
 // and replace older ones by themselves. Ensure at start finds errors early. A user's library of the same name is never replaced.
 func (c *Client) Ensure(ctx context.Context) error {
 	for _, lib := range scripts.Libraries() {
-		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib, time.Now()) }); err != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib, time.Now()) }, nil); err != nil {
 			return err
 		}
 	}
@@ -162,13 +170,20 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 	if !ok {
 		return nil, fmt.Errorf("call %s: no such function in the pattern library", name)
 	}
+	var write *safecall.SentWrite // nil for a read
+	var unknown func(error) error
+	if !slices.Contains(f.Flags, "no-writes") {
+		write = c.writes.Begin(ctx, f.Idempotent)
+		unknown = write.Unknown
+		defer write.End()
+	}
 	var v any
 	var err error
 	if ctx.Done() == nil {
-		v, err = c.call(ctx, f, lib, keys, args)
+		v, err = c.call(ctx, f, lib, write, keys, args)
 	} else {
 		keys, args := slices.Clone(keys), cloneArgs(args)
-		v, err = interruptible(ctx, func() (any, error) { return c.call(ctx, f, lib, keys, args) })
+		v, err = interruptible(ctx, func() (any, error) { return c.call(ctx, f, lib, write, keys, args) }, unknown)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("call %s: %w", name, err)
@@ -177,7 +192,8 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 }
 
 // call runs a function, and loads it first if the server lacks it.
-func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, keys []string, args []any) (any, error) {
+func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, write *safecall.SentWrite, keys []string,
+	args []any) (any, error) {
 	state, ok := c.versions.Load(lib.Name)
 	if !ok {
 		state, _ = c.versions.LoadOrStore(lib.Name, new(versionCheck))
@@ -187,7 +203,7 @@ func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Libra
 		c.checkVersion(ctx, lib, version)
 	}
 	start := time.Now()
-	v, err := c.send(ctx, f, keys, args, false)
+	v, err := c.send(ctx, f, write, keys, args, false)
 	switch {
 	case err == nil:
 		version.answered()
@@ -195,23 +211,23 @@ func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Libra
 		c.watchdog.Progress()
 		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id
 			c.watchdog.Progress()
-			v, err = c.send(ctx, f, keys, args, false)
+			v, err = c.send(ctx, f, write, keys, args, false)
 		}
 		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
-			v, err = c.send(ctx, f, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
+			v, err = c.send(ctx, f, write, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
 		}
 	case strings.HasPrefix(err.Error(), "ERR Function not found"):
 		c.watchdog.Progress()
 		if err = c.ensure(ctx, lib, start); err == nil {
-			v, err = c.send(ctx, f, keys, args, false)
+			v, err = c.send(ctx, f, write, keys, args, false)
 		}
 	}
 	return v, err
 }
 
 // send makes one request. eval sends the source instead of its digest.
-func (c *Client) send(ctx context.Context, f scripts.Function, keys []string, args []any, eval bool) (any, error) {
-	readonly := slices.Contains(f.Flags, "no-writes")
+func (c *Client) send(ctx context.Context, f scripts.Function, write *safecall.SentWrite, keys []string, args []any, eval bool) (any, error) {
+	readonly := write == nil
 	cmd := make([]any, 0, 3+len(keys)+len(args))
 	switch {
 	case eval:
@@ -235,7 +251,7 @@ func (c *Client) send(ctx context.Context, f scripts.Function, keys []string, ar
 		err = c.rdb.Process(ctx, request)
 		v = request.Val()
 	} else {
-		v, err = c.writes.Write(ctx, c.rdb, cmd)
+		v, err = write.Send(ctx, c.rdb, cmd)
 	}
 	if errors.Is(err, redis.Nil) {
 		return nil, nil

@@ -111,6 +111,9 @@ func (g *guard) check(ctx context.Context, id string, request, probe func(ctx co
 func (g *guard) send(ctx context.Context, w *waiter, request func(ctx context.Context) error) error {
 	for {
 		err := request(ctx)
+		if unknown, ok := errors.AsType[*UnknownOutcomeError](err); ok && unknown.Err == ctx.Err() {
+			err = unknown.Err // an abandoned request is no evidence of a broken connection
+		}
 		if !isPoolFull(err) && !g.wasTurnedAway(ctx, w, err) {
 			if isAnswer(err) {
 				g.c.watchdog.answered(w)
@@ -247,7 +250,7 @@ func isOutage(err error) bool {
 	if reply, ok := errors.AsType[redis.Error](err); ok {
 		code, _, _ := strings.Cut(reply.Error(), " ")
 		switch code {
-		case "LOADING", "READONLY", "CLUSTERDOWN", "TRYAGAIN", "MASTERDOWN", "NOREPLICAS", "BUSY", "OOM", "MISCONF", "MOVED":
+		case "LOADING", "READONLY", "CLUSTERDOWN", "TRYAGAIN", "MASTERDOWN", "NOREPLICAS", "BUSY", "OOM", "MISCONF", "MOVED", "NOCALLID":
 			return true
 		}
 		return strings.HasPrefix(reply.Error(), maxClientsText)

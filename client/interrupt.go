@@ -14,8 +14,9 @@ import (
 // the caller learns of a lock or job that it has got.
 const replyGrace = 50 * time.Millisecond
 
-// interruptible waits for request until ctx ends. An abandoned request runs on until go-redis's own timeout.
-func interruptible(ctx context.Context, request func() (any, error)) (any, error) {
+// interruptible waits for request until ctx ends. An abandoned request runs on until go-redis's own timeout. If it is a write,
+// unknown makes its error.
+func interruptible(ctx context.Context, request func() (any, error), unknown func(error) error) (any, error) {
 	var v, panicked any
 	var err error
 	done := make(chan struct{})
@@ -30,6 +31,9 @@ func interruptible(ctx context.Context, request func() (any, error)) (any, error
 		select {
 		case <-done:
 		case <-time.After(replyGrace):
+			if unknown != nil {
+				return nil, unknown(ctx.Err())
+			}
 			return nil, ctx.Err()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/evald/evald/tests/testutil/testwait"
@@ -157,4 +158,27 @@ func testLateSetKeepsLaterValue(t *testing.T, s *virtualServer) {
 	if v, err := cache.Get(ctx, key, func(context.Context) (string, error) { return "new", nil }); v != "new" {
 		t.Fatal(v, err)
 	}
+}
+
+func TestAbandonedWriteHasItsCallID(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, s *virtualServer) {
+		c, counter := s.dial(t, Options{}), name()
+		if _, err := c.Sequence(t.Context(), counter, 1); err != nil {
+			t.Fatal(err)
+		}
+		open := c.replies.shut(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(testwait.Virtual(100*time.Millisecond), cancel)
+		_, err := c.Sequence(ctx, counter, 1)
+		unknown, ok := errors.AsType[*UnknownOutcomeError](err)
+		if !ok || !errors.Is(err, context.Canceled) {
+			t.Fatalf("got %v, want a cancellation with an unknown outcome", err)
+		}
+		open()
+		synctest.Wait() // the late reply must not release the id
+		next, _ := c.Sequence(t.Context(), counter, 1)
+		if got, err := c.Sequence(WithCallID(t.Context(), unknown.CallID), counter, 1); got != 2 || next != 3 || err != nil {
+			t.Errorf("the repeat got %d, %v after a call that got %d; want 2 after 3", got, err, next)
+		}
+	})
 }

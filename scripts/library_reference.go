@@ -13,6 +13,9 @@ func (l Library) Reference() string {
 		if f.Deprecated != "" {
 			fmt.Fprintf(&b, "**Deprecated.** %s\n\n", f.Deprecated)
 		}
+		if f.Idempotent {
+			b.WriteString("Idempotent: it needs no call id.\n\n")
+		}
 		if f.Change != "" {
 			fmt.Fprintf(&b, "Changed options: %s\n\n", f.Change)
 		}

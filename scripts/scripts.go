@@ -24,6 +24,7 @@
 //	-- @change A shorter ttl ...      ?  what a call does with state that calls with other options left
 //	-- @complexity O(log N)              and what N is
 //	-- @flags no-writes allow-oom        none, or the flags; must say what the shebang (or register_function) says
+//	-- @idempotent                    ?  a repeat, also a late one, does no harm, so clients send it without a call id
 //	-- @since 0.1.0                      version of evald that first shipped it
 //	-- @deprecated Use lock_free.     ?  what to call instead; the function keeps working
 //	-- @example FCALL name 1 k 5     *   a call that works, by FCALL_RO if the function does not write; those that it
@@ -101,6 +102,7 @@ type Pattern struct {
 	Change     string    // what changed options do
 	Complexity string
 	Flags      []string // Redis's script flags; empty means none
+	Idempotent bool     // clients send it without a call id, and resend it freely
 	Since      string
 	Deprecated string // what to use instead; "" if the function is not deprecated
 	Example    string

@@ -16,7 +16,7 @@ func newCallIDs(s *Server) callid.Table {
 		Limits: func() (ttl, memory int64) {
 			memory = int64(s.config.CallIDMaxMemory)
 			if s.config.MaxMemory != 0 {
-				memory = min(memory, int64(s.config.MaxMemory)/callIDShare)
+				memory = min(memory, max(1, int64(s.config.MaxMemory)/callIDShare))
 			}
 			return 1000 * int64(s.config.CallIDTTL), memory
 		},

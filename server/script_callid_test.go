@@ -56,11 +56,21 @@ func TestCallIDs(t *testing.T) {
 		"users": `ACL SETUSER u on nopass ~* +fcall|inc +incr +acl; AUTH u x; FCALL inc@a 1 n -> 2; FCALL inc@a 1 n -> 2;
 			FCALL get@inc 1 n -> NOPERM; ACL SETUSER u resetkeys; FCALL inc@a 1 n -> NOPERM`,
 		"expiry": at(299) + `FCALL inc@a 1 n -> 1;` + at(300) + `FCALL inc@a 1 n -> 2; FCALL inc@a 1 n -> 2`,
-		"bound": `CONFIG SET call-id-max-memory 1;` + at(14) + `FCALL inc@b 1 n -> NOCALLID; FCALL inc@a 1 n -> 1;` +
-			at(15) + `FCALL inc@b 1 n -> 2; INFO stats -> call_ids_evicted:1`,
+		"bound": `CONFIG SET call-id-max-memory 1;` + at(299) + `FCALL inc@b 1 n -> NOCALLID no memory; FCALL inc@a 1 n -> 1;` +
+			at(300) + `FCALL inc@b 1 n -> 2; INFO stats -> call_ids_refused:1`,
+		"off": `CONFIG SET call-id-max-memory 0; FCALL inc@b 1 n -> NOCALLID call ids are off; FCALL inc@a 1 n -> 1`,
+		"session": `FCALL inc@~S.1 1 n -> 2; FCALL inc@~S.1 1 n -> 2; FCALL get@~S.2 1 n; FCALL inc@~S.1 1 n -> 2; FCALL inc@~S.5 1 n -> 3;
+			FCALL inc@~S.1 1 n -> released; FCALL inc@~S.4 1 n -> released; FCALL inc@~S.6 1 n -> 4; DEBUG RELOAD; FCALL inc@~S.6 1 n -> 4;
+			FCALL inc@~S.5 1 n -> released; INFO stats -> call_ids:3`,
+		"session rolled back": `FCALL inc@~S.1 1 n -> 2; FCALL undo@~S.2 1 n -> at 3; FCALL inc@~S.1 1 n -> 2`,
+		"session of another user": `FCALL inc@~S.1 1 n -> 2; ACL SETUSER u on nopass ~* +@all; AUTH u x; FCALL inc@~S.2 1 n -> 3;
+			AUTH default x; FCALL inc@~S.1 1 n -> 2`,
+		"no session": `FCALL inc@~short.2 1 n; FCALL inc@~short.3 1 n; FCALL inc@~S.02 1 n; FCALL inc@~S.03 1 n; FCALL inc@~S.-1 1 n;
+			FCALL inc@~short.2 1 n -> 2; FCALL inc@~S.02 1 n -> 4; INFO stats -> call_ids_released:0`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startServer(t, nil)
+			script = strings.ReplaceAll(script, "~S.", "~0123456789abcdef.")
 			newWire(t, s.Dial()).steps(at(0) + loadCallIDs + "; FCALL inc@a 1 n -> 1;" + script)
 			c := newWire(t, s.Dial())
 			c.steps(at(600) + "DEBUG CHECK -> OK")

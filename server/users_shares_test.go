@@ -63,16 +63,20 @@ func TestCallIDsAreSharedFairly(t *testing.T) {
 	}
 	w.steps("AUTH a@b x; FCALL inc@1 1 n -> 1; INFO stats -> call_ids_evicted:0; DEBUG RELOAD; INFO shares -> name=a@b")
 	for s := 30; s < 300; s += 60 {
-		if at(s); flood("a@b") == 0 {
-			t.Errorf("after %d s, the busy user gets no room", s)
+		if at(s); flood("a@b") != 0 {
+			t.Errorf("after %d s, the busy user gets more room", s)
 		}
-		if n := w.infoNumber("call_ids_bytes"); n > limit+200 {
-			t.Errorf("after %d s, the ids take %d bytes", s, n)
-		}
+		w.steps("FCALL inc@1 1 n -> 1")
 		ts.book()
 	}
+	if at(315); flood("a@b") == 0 {
+		t.Error("the busy user gets no room after its ids have expired")
+	}
+	if n := w.infoNumber("call_ids_bytes"); n > limit+200 {
+		t.Errorf("the ids take %d bytes", n)
+	}
 	w.steps("DEBUG CHECK -> OK")
-	at(600)
+	at(700)
 	w.untilContains("call_ids_bytes", "INFO shares", 0)
 }
 

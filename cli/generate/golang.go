@@ -46,7 +46,7 @@ func goNaming() naming {
 	}
 }
 
-func goClass(name string) string { return className(goCase(name), "") }
+func goClass(name string) string { return className(goCase(name), "UnknownOutcomeError WithCallID") }
 
 func goName(name string) string { return goCase(identifier(name)) }
 

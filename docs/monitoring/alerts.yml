@@ -46,6 +46,11 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} evicts {{ $value | humanize }} keys per second"
+      - alert: EvaldCallIDsRefused
+        expr: increase(evald_call_ids_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses writes because it has no room for their call ids"
       - alert: EvaldClientsRefused
         expr: increase(evald_connections_rejected_total[5m]) > 0
         labels: {severity: warning}

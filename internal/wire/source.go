@@ -10,13 +10,18 @@ import (
 var (
 	//go:embed safecall/sender.go
 	senderSource string
+	//go:embed safecall/session.go
+	sessionSource string
 	//go:embed safecall/live.go
 	liveSource string
 )
 
 // SafecallSource returns the declarations of package safecall for a generated client, whose template has the imports.
 func SafecallSource() string {
-	_, sender, _ := strings.Cut(senderSource, "\n)\n")
-	_, live, _ := strings.Cut(liveSource, "\n)\n")
-	return strings.NewReplacer("Sender", "sender", "LiveReplies", "liveReplies").Replace(sender + live)
+	var all string
+	for _, source := range []string{senderSource, sessionSource, liveSource} {
+		_, declarations, _ := strings.Cut(source, "\n)\n")
+		all += declarations
+	}
+	return strings.NewReplacer("Sender", "sender", "SentWrite", "sentWrite", "LiveReplies", "liveReplies").Replace(all)
 }

@@ -8,6 +8,7 @@
 -- @change A new lease, shorter or longer, replaces the running one.
 -- @complexity O(n) with n entries
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL cache_renew 1 cache:{p17} load-1 5000
 -- include: cache/shared/entry.lua

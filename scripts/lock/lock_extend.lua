@@ -10,6 +10,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL lock_extend 1 lock:{report} 5f0c1e 10000
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua

@@ -9,6 +9,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL rlock_extend 1 rlock:{job} w1 10000
 -- include: shared/args.lua lock/shared/mutex.lua

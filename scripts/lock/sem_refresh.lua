@@ -10,6 +10,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sem_refresh 2 sem:{db} sem:{db}:weights w1 10000
 -- include: shared/args.lua shared/protect.lua shared/clock.lua shared/expiry.lua

@@ -5,6 +5,7 @@
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 -- include: session/shared/session.lua

@@ -14,6 +14,7 @@
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1

@@ -8,6 +8,7 @@
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 -- include: session/shared/session.lua

@@ -17,6 +17,7 @@
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 -- include: session/shared/session.lua

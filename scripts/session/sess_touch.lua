@@ -9,6 +9,7 @@
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 -- include: session/shared/session.lua

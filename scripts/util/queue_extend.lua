@@ -14,6 +14,7 @@
 -- @change A new lease applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL queue_extend 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 30000
 -- include: util/shared/queue.lua

@@ -149,7 +149,7 @@ func scripts(v *Values) []Parameter {
 		{Name: "call-id-ttl", Default: "300", Value: Int{To: &v.CallIDTTL, Min: 15, Max: 365 * 86400},
 			Summary: "Seconds for which a repeat of a call with an id gets the first reply. An extension."},
 		{Name: "call-id-max-memory", Default: "128mb", Value: Int{To: &v.CallIDMaxMemory, Unit: Bytes},
-			Summary: "Memory for call ids and their replies, capped at 5% of maxmemory; 0 refuses ids. An extension."},
+			Summary: "Memory for call ids and their replies, capped at 5% of maxmemory; 0 turns ids off. An extension."},
 		{Name: "script-max-runtime", Default: "0", Value: Int{To: &v.ScriptMaxRuntime},
 			Summary: "Milliseconds of CPU time after which a script is stopped; 0 for never. An extension."},
 		{Name: "trigger-max-runtime", Default: "100", Value: Int{To: &v.TriggerMaxRuntime, Min: 1, Max: 60_000},

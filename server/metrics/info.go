@@ -96,6 +96,8 @@ func fields() []field {
 			help: "On other shards' leaders: how long shard 0's answer about the catalog is overdue."},
 		{info: "pubsub_dropped_bytes", name: "pubsub_dropped_bytes_total", help: "Bytes of messages that other shards have missed."},
 
+		{info: "call_ids_bytes", name: "call_ids_bytes", help: "Memory of call ids and their replies."},
+		{info: "call_ids_refused", name: "call_ids_refused_total", help: "Calls that were refused because there was no room for their ids."},
 		{info: "wake_deadlines", name: "wake_deadlines", help: "Values of modules that have a deadline."},
 		{info: "wake_failing", name: "wake_failing", help: "Values whose wake callback waits for a retry."},
 		{info: "wake_lag_ms", unit: milli, name: "wake_lag_seconds",

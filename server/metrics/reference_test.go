@@ -48,7 +48,7 @@ func topics() []topic {
 		{"Clients", `client_|clients_(connected|max|blocked|tracking|subscribed|wa|with|over)|connections_|net_|acl_|blocking_|watched_|` +
 			`tracked_|pubsub_(channels|patterns|shard)|rest_|user_share`,
 			"The metrics of REST requests need ~rest-port~. ~pool~ names a [shared limit](../operate/security.md#shared-limits)."},
-		{"Commands", `commands?_|error|slow_|rollbacks_`,
+		{"Commands", `commands?_|call_ids_|error|slow_|rollbacks_`,
 			"A command appears after its first call. Only the 500 with the highest total time are shown."},
 		{"Scripts and functions", `script|functions_|libraries_|lua_|user_script_|evicted_scripts`,
 			"~script~ is a SHA1 or a function's name. ~script_name~ is the [name](../build/projects.md#script-names) that the versions of a\n" +

@@ -145,11 +145,12 @@ func durability(t *testing.T) {
 	}, "always", label)
 }
 
-// callIDs measures the steady state with 50 clients: the table is full, so each new id evicts an old one.
+// callIDs measures the steady state with 50 clients: each call of a session releases an id, and other ids expire as fast as they come.
 func callIDs(t *testing.T) {
+	const session = "@~0123456789abcdefghij%{seq:1000..9999}.%{now:us}"               // so many that none has two calls in flight
 	const id = "%{seq:10000000..99999999}%{uniform:100000000000000..900000000000000}" // 24 bytes with the round
-	rounds := measure.Rounds(5)
-	table := measure.NewTable("function | pipeline", []string{"ids", "no ids"}, measure.Higher("calls/s"))
+	rounds, kinds := measure.Rounds(5), []string{"sessions", "other ids", "no ids"}
+	table := measure.NewTable("function | pipeline", kinds, measure.Higher("calls/s"))
 	for _, call := range []string{"seq_block 1 s:%{uniform:10000} 1", "rl_gcra 1 r:%{uniform:10000} 100000 1 60000 1"} {
 		for _, load := range []struct{ depth, requests int }{{1, measure.Scaled(40_000)}, {16, measure.Scaled(120_000)}} {
 			name, args, _ := strings.Cut(call, " ")
@@ -161,16 +162,18 @@ func callIDs(t *testing.T) {
 					return []float64{float64(load.requests) / time.Since(start).Seconds()}
 				}
 				rate("@a" + id)
-				s.Do("CONFIG SET call-id-max-memory", strconv.Itoa(int(s.Number("call_ids_bytes"))*5/4))
-				table.Row(measure.Alternate(rounds, []bool{true, false}, func(withIDs bool, round int) []float64 {
-					if !withIDs {
+				table.Row(measure.Alternate(rounds, kinds, func(kind string, round int) []float64 {
+					switch kind {
+					case "sessions":
+						return rate(session)
+					case "no ids":
 						return rate("")
 					}
-					later := time.Now().Add(time.Duration(round+1) * 20 * time.Second) // old ids become evictable
+					later := time.Now().Add(time.Duration(round+1) * 310 * time.Second) // the ids of the last round expire
 					s.Do("DEBUG CLOCK", fmt.Sprint(later.UnixMicro()))
 					return rate("@" + string(rune('b'+round)) + id)
 				}), name, load.depth)
-				if s.Number("call_ids_replayed") > 0 || int(s.Number("call_ids_evicted")) < (rounds-1)*load.requests {
+				if s.Number("call_ids_replayed")+s.Number("call_ids_refused") > 0 || s.Number("call_ids_released") == 0 {
 					t.Error("not every call has stored an id")
 				}
 			}, name, load.depth)

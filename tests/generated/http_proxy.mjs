@@ -16,7 +16,8 @@ function client(responses, url = 'http://127.0.0.1') {
   const watch = async (last) => {
     for await (const value of call.watch('f', [], [], {})) if (value === last) return;
   };
-  return { urls, delays, watch, write: () => call('f', [], [], false), unknown: exports.UnknownOutcomeError };
+  return { urls, delays, watch, write: () => call('f', [], [], false), read: () => call('f', [], [], true),
+    unknown: exports.UnknownOutcomeError };
 }
 
 const page = (status) => () => new Response('<html>', { status });
@@ -79,4 +80,29 @@ test('a base URL may end in slashes', async () => {
     assert.equal(c.urls[0], 'http://127.0.0.1/db/');
     assert.ok(c.urls[1].startsWith('http://127.0.0.1/db/subscribe/'), c.urls[1]);
   }
+});
+
+test('a call that a node did not run is retried', async () => {
+  for (const code of ['LOADING', 'CLUSTERDOWN', 'TRYAGAIN']) {
+    const busy = json(503, { error: `${code} wait` });
+    for (const kind of ['write', 'read']) {
+      assert.equal(await client([busy, busy, ok])[kind](), 1);
+      const c = client([busy]);
+      await assert.rejects(c[kind](), (error) => error.message === `${code} wait` && !(error instanceof c.unknown));
+      assert.equal(c.urls.length, 7);
+    }
+  }
+});
+
+test('after a failure, the next URL is used and kept', async () => {
+  const down = () => Promise.reject(new TypeError('fetch failed')), [a, b, c] = [1, 2, 3].map((n) => `http://127.0.0.1:${n}/`);
+  for (const kind of ['write', 'read']) {
+    const nodes = client([down, json(503, { error: 'LOADING wait' }), ok, json(400, { error: 'MINE no' }), page(502), ok], [a, b, c]);
+    assert.equal(await nodes[kind](), 1);
+    await assert.rejects(nodes[kind](), { message: 'MINE no' });
+    assert.equal(await nodes[kind](), 1);
+    assert.deepEqual(nodes.urls, [a, b, c, c, c, a]);
+  }
+  assert.throws(() => client([], []), /empty/);
+  assert.throws(() => client([], [a, 'no url']), /Invalid URL/);
 });

@@ -8,7 +8,7 @@ import { Evald, UnknownOutcomeError, functions } from '../../clients/ts/dist/esm
 import { camel, pascal, renamed } from './names.mjs';
 
 const [driver, layer, contracts, address] = process.argv.slice(2);
-const module = createRequire(new URL('../../clients/ts/', import.meta.url))(driver === 'sentinel' ? 'redis' : driver);
+const module = createRequire(new URL('../../clients/ts/', import.meta.url))({ sentinel: 'redis', autopipelining: 'ioredis' }[driver] ?? driver);
 const url = `redis://${address}`;
 
 /** Connects through a Sentinel that names the proxy as the primary. */
@@ -25,7 +25,7 @@ async function throughSentinel() {
   return module.createSentinel({ name: 'mymaster', RESP: 2, sentinelRootNodes: [{ host, port: server.address().port }] }).connect();
 }
 
-const client = driver === 'ioredis' ? new module.Redis(url, { retryStrategy: () => 1 })
+const client = module.Redis ? new module.Redis(url, { retryStrategy: () => 1, enableAutoPipelining: driver === 'autopipelining' })
   : driver === 'sentinel' ? await throughSentinel()
   : await module.createClient({ url, socket: { reconnectStrategy: 1 } }).connect();
 client.on('error', () => {});

@@ -26,7 +26,7 @@ import (
 
 const unknownOutcome = "unknown outcome"
 
-var rejection = regexp.MustCompile(`^-(ERR Function not found|NOSCRIPT|NOCALLID)`)
+var rejection = regexp.MustCompile(`^-(ERR Function not found|ERR a call id|NOSCRIPT|NOCALLID)`)
 
 // firstCalls prepares the data for a function's example before its first call, and has the proxy drop that call's reply.
 type firstCalls struct {
@@ -111,16 +111,21 @@ func TestLostReply(t *testing.T) {
 		}
 	}
 	callers["ts sentinel generated"] = programCaller("node", "lost.mjs", "sentinel", "generated")
+	callers["ts autopipelining"] = programCaller("node", "lost.mjs", "autopipelining", "package")
 	bin := proctest.Build(t)
-	addrs := map[string]string{"evald": proctest.Start(t, bin, "--set", "enable-debug-command=yes"),
-		"full": proctest.Start(t, bin, "--set", "call-id-max-memory=0"), "redis": redistest.Start(t)}
+	// The store of call ids is at its limit from the first call on.
+	addrs := map[string]string{"evald": proctest.Start(t, bin, "--set", "enable-debug-command=yes", "--set", "call-id-max-memory=1"),
+		"off": proctest.Start(t, bin, "--set", "call-id-max-memory=0"), "redis": redistest.Start(t)}
 	for server, addr := range addrs {
 		rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
 		defer rdb.Close()
 		calls, functions, digests := writeExamples(t, rdb, server == "evald")
 		for name, call := range callers {
-			if server == "full" && !strings.HasSuffix(name, "generated") {
+			if server == "off" && !strings.HasSuffix(name, "generated") {
 				continue // the packages add nothing to this case
+			}
+			if server != "evald" && name == "ts autopipelining" {
+				continue // without ids, ioredis then resends by itself
 			}
 			t.Run(server+" "+name, func(t *testing.T) {
 				p := &firstCalls{t: t, server: rdb, functions: functions, digests: map[string][]any{}}

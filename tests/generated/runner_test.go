@@ -95,6 +95,7 @@ func goRunner(owner *testing.T, addr string) runner {
 		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations()} {
 		maps.Copy(operations, area)
 	}
+	maps.Copy(operations, callIDOperations())
 	objects := map[string]any{"": rdb}
 	return func(t *testing.T, r request) []byte {
 		if operations[r.Op] == nil {

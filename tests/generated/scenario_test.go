@@ -146,10 +146,10 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
 				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
 				p.results["slow"] = slowServer(t, rdb.Options().Addr)
-				p.results["rival"] = rivalServer(t, rdb)
+				p.results["rival"], p.results["faulty"] = rivalServer(t, rdb), faultyServer(t, rdb)
 				p.results["server"], p.results["hangup"] = rdb.Options().Addr, hangupServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
-				p.must("CONFIG", "SET", "maxmemory", "0")
+				p.must("CONFIG", "SET", "maxmemory", "0", "call-id-max-memory", "128mb")
 				p.must("FLUSHALL")
 				for _, line := range lines[1:] {
 					if line != "" && line[0] != '#' {
@@ -266,7 +266,7 @@ func (p *play) attempt(line string) []byte {
 // call sends a request that makes an object to all runners, and any other to the next one.
 func (p *play) call(r request) (results [][]byte) {
 	runners := p.runners
-	if r.Self == "" || p.kinds[r.Self] == "connect" && r.As != "" {
+	if r.Self == "" || p.kinds[r.Self] == "connect" && r.As != "" && r.Op != "sequence" {
 		p.kinds[r.As] = r.Op
 		if r.Op == "worker" {
 			p.t.Cleanup(func() { p.stopWorker(r.As) })

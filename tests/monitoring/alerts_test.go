@@ -67,6 +67,9 @@ func serverAlerts(t *testing.T) {
 	p.fires(t, "EvaldClockOffset", func() { do("DEBUG", "CLOCK", "STEP", "60000000") }, nil)
 	p.fires(t, "EvaldLinkDown", func() { do("REPLICAOF", "127.0.0.1", port) }, nil) // its own HTTP port
 	do("REPLICAOF", "NO", "ONE")
+	p.fires(t, "EvaldCallIDsRefused", func() { do("CONFIG", "SET", "call-id-max-memory", "1") }, func() {
+		do("FCALL", "seq_block@"+rand.Text(), "1", "numbers", "1")
+	})
 	p.fires(t, "EvaldClientsRefused", func() {
 		do("CONFIG", "SET", "maxclients", "2")
 		connect(t, s.Addr)("PING")

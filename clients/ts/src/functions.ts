@@ -3,19 +3,38 @@
 
 /**
  * Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. `exact` asks for
- * strings as Buffers and integers as strings, as far as the driver can do that for one command.
+ * strings as Buffers and integers as strings, as far as the driver can do that for one command. `callId` is from `withCallId`.
  */
-export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: boolean) => Promise<unknown>) & {
+export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: boolean, callId?: string) => Promise<unknown>) & {
   /** Yields the reply of a read-only function, and again whenever it changes. */
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
 };
+
+/** The writes that need no call id. */
+const idempotent: string[] = [
+  'lock_extend',
+  'lock_extend_many',
+  'rlock_extend',
+  'rwlock_extend',
+  'sem_refresh',
+  'sess_count',
+  'sess_get',
+  'sess_list',
+  'sess_read',
+  'sess_touch',
+  'cache_renew',
+  'queue_extend',
+];
 
 /** The reply to a write was lost: the call ran once or not at all. */
 export class UnknownOutcomeError extends globalThis.Error {
   override name = 'UnknownOutcomeError';
   readonly code: unknown;
-  constructor(cause: any) {
-    super(`outcome unknown: ${cause?.message ?? cause}`);
+  /** Repeat the call with this id to learn the outcome: see `withCallId`. There is none if the server takes no ids, or the call needs none. */
+  readonly callId: string | undefined;
+  constructor(cause: any, callId?: string) {
+    super(`outcome unknown: ${cause?.message ?? cause}${callId === undefined ? '' : ` (call id ${JSON.stringify(callId)})`}`);
+    this.callId = callId;
     this.code = cause?.code;
     Object.assign(this, { cause });
   }
@@ -27,20 +46,27 @@ const respString = 36; // '$'
 const retryWindow = 10_000; // ms; it ends well before the server may forget an id
 const retryDelays = [20, 80, 320, 1000, 1000, 1000];
 // Errors with which a server turns a call away without running it.
-const idRejected = /^(NOCALLID |ERR Function not found$|NOPERM .*'fcall')/;
+const idsOff = /^NOCALLID call ids are /;
+const idRejected = /^(NOCALLID call ids are |ERR Function not found$|NOPERM .*'fcall')/;
 const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of|ERR the request was not run:) /;
-const denied = /^(NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) /;
+const denied = /^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) /;
 // Errors of the drivers that can follow a request.
 const disconnected = /^(Socket closed unexpectedly|Command aborted due to connection close|(read|write) E[A-Z]+$|No answer over HTTP)/;
 const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reached the max retries|Disconnects client)/;
 
 /** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
-type delivery = { lost: boolean; deadline: number };
+type delivery = { lost: boolean; deadline: number; id?: string };
 
-/** Returns an id that begins with the time: ascending ids are cheaper to store. */
-function callId(): string {
+/** A session numbers writes that follow each other. The server releases the id of one when the next arrives. */
+type session = { name: string; calls: number; used: number };
+
+/** Takes the most recently used session. One that was idle for long is dropped: the process may since have been cloned from a snapshot. */
+function takeSession(idle: session[]): session {
+  const now = host.Date.now(), last = idle.pop();
+  if (last && now - last.used < retryWindow) return last;
+  idle.length = 0;
   const random = () => host.crypto?.randomUUID?.().slice(-10) ?? host.Math.random().toString(36).slice(2, 12);
-  return host.Date.now().toString(36) + random() + random();
+  return { name: now.toString(36) + random() + random(), calls: 0, used: now }; // ascending ids are cheaper to store
 }
 
 /**
@@ -128,24 +154,36 @@ export function send(client: any, words: string[], d?: delivery, exact = false):
   return client.sendCommand(...rest);
 }
 
-/** Sends a write, and resends it after a lost reply only if it has an id. */
-async function deliver(client: unknown, words: string[], hasId: boolean, exact?: boolean): Promise<unknown> {
-  const d = { lost: false, deadline: hasId ? host.Date.now() + retryWindow : 0 };
+/** Sends a call; `d` is for a write. Until a reply is lost, it retries only errors that the transport marks as `temporary`. */
+async function deliver(client: unknown, words: string[], d: delivery | undefined, exact?: boolean): Promise<unknown> {
+  const end = host.Date.now() + retryWindow;
   for (let attempt = 0; ; attempt++) {
     try {
       return await send(client, words, d, exact);
     } catch (error: any) {
       const is = (...kinds: (typeof denied)[]) => kinds.some((kind) => kind.test(error?.message));
       if (isReply(error) && !is(idRejected, transient, denied)) throw error; // the function's own result
-      d.lost ||= is(disconnected, abandoned);
-      if (!d.lost) throw error;
-      const delay = retryDelays[attempt];
-      if (!delay || error?.permanent || !is(disconnected, transient) || host.Date.now() + delay > d.deadline) {
-        throw new UnknownOutcomeError(error);
+      if (d) d.lost ||= is(disconnected, abandoned);
+      const delay = retryDelays[attempt] ?? Infinity, next = host.Date.now() + delay;
+      if (!d?.lost) {
+        if (!error?.temporary || next > end) throw error;
+      } else if (error?.permanent || !is(disconnected, transient) || next > d.deadline) {
+        throw new UnknownOutcomeError(error, d.id);
       }
       await new Promise((resolve) => host.setTimeout(resolve, delay));
     }
   }
+}
+
+/**
+ * Returns calls for one write, which then has this call id, such as an order number, instead of an automatic one. Repeats with the same id
+ * and arguments get the first reply.
+ */
+export function withCallId(call: Call, id: string): Call {
+  if (typeof id !== 'string') throw new TypeError('a call id must be a string');
+  const named: Call = (name, keys, args, reads, exact) => call(name, keys, args, reads, exact, id);
+  if (call.watch) named.watch = call.watch;
+  return named;
 }
 
 /**
@@ -162,28 +200,45 @@ export function over(
 ): Call {
   const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
   const prefixed = (keys: string[]) => keys.map((key) => start + key);
+  const idle: session[] = [];
   let plainUntil = 0, takesIds = false;
   let trial: Promise<void> | undefined; // a write that may have to be sent again without its id; no call overtakes it
-  const call: Call = async (name, keys, args, reads, exact) => {
+
+  /** Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an empty one. */
+  const knowsIds = (name: string, rest: string[]) => deliver(client, ['FCALL', `${name}@`, ...rest], undefined).then(() => true, (error) => {
+    if (/^ERR a call id/.test(error?.message)) return true;
+    if (idRejected.test(error?.message)) return false;
+    throw error;
+  });
+
+  const call: Call = async (name, keys, args, reads, exact, ownId) => {
     const rest = [String(keys.length), ...prefixed(keys), ...args];
+    const plain = (deadline: number) => deliver(client, ['FCALL', name, ...rest], { lost: false, deadline }, exact);
     while (trial) await trial;
-    if (reads) return send(client, ['FCALL_RO', name, ...rest], undefined, exact);
-    if (host.Date.now() < plainUntil) return deliver(client, ['FCALL', name, ...rest], false, exact);
+    const now = host.Date.now();
+    if (reads) return deliver(client, ['FCALL_RO', name, ...rest], undefined, exact);
+    if (idempotent.includes(name)) return plain(now + retryWindow);
+    if (ownId === undefined && now < plainUntil) return plain(0);
     let endTrial = () => {};
     if (!takesIds) trial = new Promise((resolve) => (endTrial = () => resolve((trial = undefined))));
     takesIds = true;
+    const s = ownId === undefined ? takeSession(idle) : undefined;
+    const d = { lost: false, deadline: now + retryWindow, id: s ? `~${s.name}.${++s.calls}` : ownId! };
     try {
-      return await deliver(client, ['FCALL', `${name}@${callId()}`, ...rest], true, exact);
+      return await deliver(client, ['FCALL', `${name}@${d.id}`, ...rest], d, exact);
     } catch (rejection: any) {
-      if (!idRejected.test(rejection?.message)) throw rejection;
+      if (!idRejected.test(rejection?.message) || (!idsOff.test(rejection.message) && (await knowsIds(name, rest)))) throw rejection;
       takesIds = false;
-      plainUntil = host.Date.now() + (rejection.message.startsWith('NOCALLID') ? 1000 : 60_000);
-      return deliver(client, ['FCALL', name, ...rest], false, exact).catch((error) => {
-        if (idRejected.test(error?.message)) plainUntil = 0; // the id was not the reason
-        throw error;
-      });
+      if (!s) throw new TypeError(`the server takes no call id for this call: ${rejection.message}`);
+      const stopIds = () => (plainUntil = now + 60_000);
+      if (!rejection.message.startsWith('NOPERM')) stopIds();
+      const reply = plain(0);
+      reply.then(stopIds, () => {}); // the permission was missing only for the id
+      return reply;
     } finally {
       endTrial();
+      // The id of a lost write is never released: the caller may repeat it, or a copy may be in flight.
+      if (s && !d.lost) idle.push(Object.assign(s, { used: host.Date.now() }));
     }
   };
   call.watch = (name, keys, args, options) => follow(client, name, prefixed(keys), args, options);
@@ -358,13 +413,16 @@ async function* watching<T>(
   }
 }
 
-/** `url` is that of a server's rest-port, and `token` is `user:password`. `timeout` is in ms, for each attempt of a call. */
+/**
+ * `url` is that of a server's rest-port, or of several nodes of one cluster: after a failure the next is used. `token` is `user:password`.
+ * `timeout` is in ms, for each attempt of a call.
+ */
 export type httpOptions = {
-  url: string; token: string; prefix?: string; timeout?: number; fetch?: (url: string, init: any) => Promise<any>;
+  url: string | readonly string[]; token: string; prefix?: string; timeout?: number; fetch?: (url: string, init: any) => Promise<any>;
 };
 
 function noAnswer(why: any): unknown {
-  return Object.assign(new host.Error(`No answer over HTTP: ${why?.cause?.message || why?.message || why}`), { cause: why });
+  return Object.assign(new host.Error(`No answer over HTTP: ${why?.cause?.message || why?.message || why}`), { cause: why, temporary: true });
 }
 
 /** Decodes a result whose strings are in base64. A long integer arrives as `{ digits }`, so that nothing rounds it. */
@@ -381,7 +439,7 @@ function httpError(status: number, text: unknown): unknown {
   const fromServer = typeof text === 'string' && (status <= 400 || transient.test(text) || (refused && denied.test(text)));
   const why = `status ${status}${typeof text === 'string' ? `: ${text}` : ''}`;
   const error = fromServer ? new host.Error(text) : refused ? new host.Error(`ERR the request was not run: ${why}`) : noAnswer(text ?? why);
-  return Object.assign(error, { status, permanent: refused && status !== 429 });
+  return Object.assign(error, { status, permanent: refused && status !== 429, temporary: status >= 500 });
 }
 
 /** Returns the result of a response, or throws its error. */
@@ -434,10 +492,16 @@ function httpSubscriber(post: (path: string, signal: unknown) => Promise<any>) {
 /** Makes calls over evald's REST port. It needs only fetch, so it works in serverless and edge runtimes. Writes carry call ids. */
 export function overHttp({ url, token, prefix = '', timeout = 5000, fetch = host.fetch }: httpOptions): Call {
   const headers = { Authorization: `Bearer ${token}`, 'Upstash-Encoding': 'base64' };
+  const urls = (typeof url === 'string' ? [url] : url).map((u) => u.replace(/\/+$/, ''));
+  let current = 0;
   const post = async (path: string, signal: unknown, body?: string) => {
+    const used = current, skip = () => (current = used === current ? (used + 1) % urls.length : current);
     try {
-      return await fetch(url.replace(/\/+$/, '') + path, { method: 'POST', headers, body, signal });
+      const response = await fetch(urls[used]! + path, { method: 'POST', headers, body, signal });
+      if (response.status >= 500) skip();
+      return response;
     } catch (error) {
+      skip();
       throw noAnswer(error);
     }
   };
@@ -445,7 +509,8 @@ export function overHttp({ url, token, prefix = '', timeout = 5000, fetch = host
     sendCommand: async (words: string[]) => httpResult(await post('/', host.AbortSignal.timeout(timeout), JSON.stringify(words))),
     duplicate: () => httpSubscriber(post),
   };
-  new host.URL(url); // these throw for a malformed setting, which would otherwise look like an outage
+  for (const u of urls) new host.URL(u); // these throw for a malformed setting, which would otherwise look like an outage
+  if (urls.length === 0) throw new TypeError('the list of URLs is empty');
   if (!/^[ -~]+$/.test(token ?? '')) throw new TypeError('the token must be ASCII text');
   return over(client, { prefix });
 }
@@ -5254,6 +5319,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL lock_extend 1 lock:{report} 5f0c1e 10000
 redis.register_function{
@@ -5290,6 +5356,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL lock_extend_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e 10000
 redis.register_function{
@@ -5508,6 +5575,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL rlock_extend 1 rlock:{job} w1 10000
 redis.register_function{
@@ -5589,6 +5657,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL rwlock_extend 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000 read
 redis.register_function{
@@ -5853,6 +5922,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sem_refresh 2 sem:{db} sem:{db}:weights w1 10000
 redis.register_function{
@@ -9020,6 +9090,7 @@ end
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 redis.register_function{
@@ -9221,6 +9292,7 @@ end),
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
@@ -9249,6 +9321,7 @@ end),
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 redis.register_function{
@@ -9291,6 +9364,7 @@ end),
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 redis.register_function{
@@ -9457,6 +9531,7 @@ end),
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 redis.register_function{
@@ -10108,6 +10183,7 @@ end),
 -- @change A new lease, shorter or longer, replaces the running one.
 -- @complexity O(n) with n entries
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL cache_renew 1 cache:{p17} load-1 5000
 redis.register_function{
@@ -11632,6 +11708,7 @@ end),
 -- @change A new lease applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL queue_extend 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 30000
 redis.register_function{

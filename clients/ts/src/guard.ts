@@ -29,7 +29,7 @@ const dropped = /^outcome unknown/;
 const maxClients = /ERR max number of clients/;
 const is = (kind: RegExp, error: unknown) => error instanceof Error && kind.test(error.message);
 
-const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED|ERR max number of) /;
+const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|NOCALLID|MOVED|ERR max number of) /;
 
 /**
  * Whether the error of a call means that the server is unreachable or temporarily cannot serve. Wrong arguments, passwords and
@@ -43,7 +43,7 @@ export function isOutage(error: unknown): boolean {
 }
 
 /** Whether the server has refused a write for lack of memory or disk space. */
-export const isFull = (error: unknown): boolean => is(/^(OOM|MISCONF) /, error);
+export const isFull = (error: unknown): boolean => is(/^(OOM|MISCONF|NOCALLID) /, error);
 
 /** Whether the server is full, is not the key's primary or lacks replicas. */
 export const refusesWrites = (error: unknown): boolean => isFull(error) || is(/^(READONLY|MOVED|NOREPLICAS) /, error);

@@ -19,6 +19,17 @@ export interface EvaldOptions {
   logger?: Logger;
 }
 
+function typedCalls(call: functions.Call): Evald['functions'] {
+  return {
+    lock: new functions.Lock(call),
+    ratelimit: new functions.Ratelimit(call),
+    leaderboard: new functions.Leaderboard(call),
+    session: new functions.Session(call),
+    cache: new functions.Cache(call),
+    util: new functions.Util(call),
+  };
+}
+
 /** All patterns over one client, which the caller closes. */
 export class Evald {
   /** Typed calls of every function of the library, for what the classes of this package do not have. */
@@ -44,17 +55,23 @@ export class Evald {
     const send = connect(client, () => this.log.watchdog.progress(), (message, error) => this.log.failure(message, error));
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     this.prefix = start;
-    const call: functions.Call = (name, keys, args, reads, exact) => send(name, keys.map((key) => start + key), args, reads, exact);
+    const call: functions.Call = (name, keys, ...rest) => send(name, keys.map((key) => start + key), ...rest);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
     this.call = call;
-    this.functions = {
-      lock: new functions.Lock(call),
-      ratelimit: new functions.Ratelimit(call),
-      leaderboard: new functions.Leaderboard(call),
-      session: new functions.Session(call),
-      cache: new functions.Cache(call),
-      util: new functions.Util(call),
-    };
+    this.functions = typedCalls(call);
+  }
+
+  /**
+   * Returns a view for one write, which then has this call id, such as an order number, instead of an automatic one. For the server's
+   * call-id-ttl, a repeat with the same id and arguments gets the first reply. Another write with the id fails with CALLID, so do not make a
+   * lock or a worker from the view.
+   */
+  withCallId(id: string): Evald {
+    const named = functions.withCallId(this.call, id);
+    // The id is for the score that makes a board.
+    const call: functions.Call = (name, ...rest) => (name === 'lb_create' ? this.call : named)(name, ...rest);
+    call.watch = this.call.watch!;
+    return Object.assign(Object.create(this) as Evald, { call, functions: typedCalls(call) });
   }
 
   /**

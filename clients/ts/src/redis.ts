@@ -1,5 +1,5 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
-import { isReply, libraries, over, send as sendOver, UnknownOutcomeError, version, type Call } from './functions.js';
+import { isReply, libraries, over, send as sendOver, version, type Call } from './functions.js';
 import { compare, loadedVersion, loadLibrary, type Send } from './library.js';
 
 /** A client of the package ioredis. */
@@ -123,22 +123,22 @@ export function connect(client: RedisClient, progress: () => void, warn: (messag
   const checks = new VersionChecks(client, progress, warn);
   const libraryOf = new Map(Object.entries(libraries).flatMap(([library, l]) => l.functions.map((name) => [name, library] as const)));
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
-  const call: Call = async (name, keys, args, reads, exact) => {
+  const call: Call = async (name, keys, args, reads, exact, callId) => {
     const library = libraryOf.get(name);
-    if (!library) return send(name, keys, args, reads, exact);
+    if (!library) return send(name, keys, args, reads, exact, callId);
     const check = checks.before(library);
     if (check) await check;
     try {
-      const reply = await send(name, keys, args, reads, exact);
+      const reply = await send(name, keys, args, reads, exact, callId);
       checks.answered(library);
       return reply;
     } catch (error) {
-      if (error instanceof UnknownOutcomeError || !/Function not found/.test(String(error))) throw error;
+      if (!isReply(error) || !/Function not found/.test(String(error))) throw error;
       progress();
       let loaded = loading.get(library);
       if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
       await loaded;
-      return send(name, keys, args, reads, exact);
+      return send(name, keys, args, reads, exact, callId);
     }
   };
   call.watch = send.watch!;

@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -26,14 +27,39 @@ import (
 // ErrUnknownOutcome means that the reply to a write was lost: the call ran once or not at all.
 var ErrUnknownOutcome = errors.New("outcome unknown")
 
+// UnknownOutcomeError is an ErrUnknownOutcome. Repeat the call with its CallID to learn the outcome: see WithCallID.
+type UnknownOutcomeError struct {
+	CallID string // "" if the function is idempotent, or the server takes no ids
+	Err    error
+}
+
+func (e *UnknownOutcomeError) Error() string {
+	if e.CallID == "" {
+		return fmt.Sprintf("%v: %v", ErrUnknownOutcome, e.Err)
+	}
+	return fmt.Sprintf("%v: %v (call id %q)", ErrUnknownOutcome, e.Err, e.CallID)
+}
+
+func (e *UnknownOutcomeError) Unwrap() []error { return []error{ErrUnknownOutcome, e.Err} }
+
+// callIDKey has no name of its own, so that it is the same type in package client and in every generated client.
+type callIDKey = struct{ EvaldCallID bool }
+
+// WithCallID returns a context for one write, which then has this call id instead of an automatic one. Repeats with the same id and
+// arguments get the first reply.
+func WithCallID(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, callIDKey{}, id)
+}
+
 // retryWindow ends well before the server may forget an id.
 const retryWindow = 10 * time.Second
 
 // Errors with which a server turns a call away without running it.
 var (
-	idRejected = regexp.MustCompile(`^(NOCALLID |ERR Function not found$|NOSCRIPT No matching|NOPERM .*'(fcall|evalsha)')`)
+	idsOff     = regexp.MustCompile(`^NOCALLID call ids are `)
+	idRejected = regexp.MustCompile(`^(NOCALLID call ids are |ERR Function not found$|NOSCRIPT No matching|NOPERM .*'(fcall|evalsha)')`)
 	transient  = regexp.MustCompile(`^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) `)
-	denied     = regexp.MustCompile(`^(NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) `)
+	denied     = regexp.MustCompile(`^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) `)
 )
 
 // sender sends writes, with call ids if the server takes them. It is safe for concurrent use.
@@ -42,29 +68,88 @@ type sender struct {
 	Observer interface{ Progress() }
 
 	plainUntil atomic.Int64 // Unix ms
+	sessions   callSessions
 }
 
-// Write sends FCALL, EVALSHA or EVAL. Its results are those of redis.Cmd.
-func (s *sender) Write(ctx context.Context, rdb redis.UniversalClient, words []any) (any, error) {
-	now := time.Now().UnixMilli()
-	if words[0] == "EVAL" || now < s.plainUntil.Load() {
-		return deliver(ctx, rdb, words, false)
+// sentWrite is one write, with all its attempts.
+type sentWrite struct {
+	sender     *sender
+	idempotent bool
+	id         string
+	own        bool        // the caller chose the id
+	session    callSession // of another id
+	plain      atomic.Bool // it was sent without its id
+	lost       atomic.Bool // an attempt went unanswered
+}
+
+// Begin gives a write its id, unless it is idempotent.
+func (s *sender) Begin(ctx context.Context, idempotent bool) *sentWrite {
+	w := &sentWrite{sender: s, idempotent: idempotent}
+	if idempotent {
+		return w
 	}
-	id := strconv.FormatInt(now, 36) + rand.Text()[:16] // ascending ids are cheaper to store
-	v, rejection := deliver(ctx, rdb, append([]any{words[0], words[1].(string) + "@" + id}, words[2:]...), true)
+	if w.id, w.own = ctx.Value(callIDKey{}).(string); !w.own {
+		w.session = s.sessions.take()
+		w.id = w.session.id()
+	}
+	return w
+}
+
+// End says that the caller has the result. The id of a lost write is never released: the caller may repeat it, or a copy may be in flight.
+func (w *sentWrite) End() {
+	if w.session.name != "" && !w.lost.Load() {
+		w.sender.sessions.put(w.session)
+	}
+}
+
+// Unknown returns the error of a write whose reply is not waited for any longer. It may be called during Send.
+func (w *sentWrite) Unknown(cause error) error {
+	w.lost.Store(true)
+	if w.plain.Load() {
+		return &UnknownOutcomeError{Err: cause}
+	}
+	return &UnknownOutcomeError{w.id, cause}
+}
+
+// Send sends FCALL, EVALSHA or EVAL. Its results are those of redis.Cmd.
+func (w *sentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words []any) (any, error) {
+	s, now := w.sender, time.Now().UnixMilli()
+	withID := func(id string) []any { return append([]any{words[0], words[1].(string) + "@" + id}, words[2:]...) }
+	if w.idempotent || !w.own && (words[0] == "EVAL" || now < s.plainUntil.Load()) {
+		return w.deliver(ctx, rdb, words, false)
+	}
+	if words[0] == "EVAL" {
+		return nil, errors.New("the script cannot be loaded, and EVAL takes no call id")
+	}
+	v, rejection := w.deliver(ctx, rdb, withID(w.id), true)
 	if rejection == nil || !idRejected.MatchString(rejection.Error()) {
 		return v, rejection
 	}
-	if s.Observer != nil {
-		s.Observer.Progress()
+	if !idsOff.MatchString(rejection.Error()) {
+		// The function may be missing for the moment. Only a server that knows ids objects to an empty one.
+		s.progress()
+		switch err := rdb.Do(ctx, withID("")...).Err(); {
+		case err == nil || strings.HasPrefix(err.Error(), "ERR a call id"):
+			return nil, rejection
+		case !idRejected.MatchString(err.Error()):
+			return nil, err
+		}
 	}
-	v, err := deliver(ctx, rdb, words, false)
-	if strings.HasPrefix(rejection.Error(), "NOCALLID") {
-		s.plainUntil.Store(now + 1000)
-	} else if err == nil || !idRejected.MatchString(err.Error()) { // the id was the reason
+	if w.own {
+		return nil, fmt.Errorf("the server takes no call id for this call: %w", rejection)
+	}
+	s.progress()
+	v, err := w.deliver(ctx, rdb, words, false)
+	if err == nil || !strings.HasPrefix(err.Error(), "NOPERM") { // the id was the reason
 		s.plainUntil.Store(now + 60_000)
 	}
 	return v, err
+}
+
+func (s *sender) progress() {
+	if s.Observer != nil {
+		s.Observer.Progress()
+	}
 }
 
 // onceCmd is a command that go-redis must not resend.
@@ -72,8 +157,9 @@ type onceCmd struct{ *redis.Cmd }
 
 func (onceCmd) NoRetry() bool { return true }
 
-// deliver retries in place of go-redis, but after a lost reply only if the call has an id.
-func deliver(ctx context.Context, rdb redis.UniversalClient, words []any, hasID bool) (any, error) {
+// deliver retries in place of go-redis, but after a lost reply only if the call has an id or is idempotent.
+func (w *sentWrite) deliver(ctx context.Context, rdb redis.UniversalClient, words []any, hasID bool) (any, error) {
+	w.plain.Store(!hasID)
 	start, lost := time.Now(), false
 	for attempt, wait := 0, 20*time.Millisecond; ; attempt, wait = attempt+1, min(4*wait, time.Second) {
 		cmd := redis.NewCmd(ctx, words...)
@@ -94,7 +180,8 @@ func deliver(ctx context.Context, rdb redis.UniversalClient, words []any, hasID 
 		case errors.As(err, &op) && op.Op == "dial", errors.Is(err, redis.ErrPoolTimeout):
 			retry = true
 		case errors.As(err, &broken), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			lost, retry = true, hasID
+			lost, retry = true, hasID || w.idempotent
+			w.lost.Store(true)
 		}
 		if retry && attempt < maxRetries(rdb) && time.Since(start)+wait < retryWindow {
 			if cluster, ok := rdb.(*redis.ClusterClient); ok {
@@ -108,7 +195,7 @@ func deliver(ctx context.Context, rdb redis.UniversalClient, words []any, hasID 
 			}
 		}
 		if lost {
-			err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+			err = w.Unknown(err)
 		}
 		return nil, err
 	}
@@ -124,6 +211,45 @@ func maxRetries(rdb redis.UniversalClient) int {
 		return rdb.Options().MaxRetries
 	}
 	return 3
+}
+
+// A callSession numbers writes that follow each other. The server releases the id of one when the next arrives.
+type callSession struct {
+	name  string
+	calls int
+	used  int64 // Unix ms
+}
+
+func (s callSession) id() string { return "~" + s.name + "." + strconv.Itoa(s.calls) }
+
+// callSessions has the sessions without a write in flight, the most recently used last.
+type callSessions struct {
+	mu   sync.Mutex
+	idle []callSession
+}
+
+// take returns a session for the next write. One that was idle for long is dropped: the process may since have been cloned from a snapshot.
+func (p *callSessions) take() (s callSession) {
+	now := time.Now().UnixMilli()
+	p.mu.Lock()
+	if n := len(p.idle) - 1; n >= 0 && now-p.idle[n].used < retryWindow.Milliseconds() {
+		s, p.idle = p.idle[n], p.idle[:n]
+	} else {
+		p.idle = p.idle[:0]
+	}
+	p.mu.Unlock()
+	if s.name == "" {
+		s.name = strconv.FormatInt(now, 36) + rand.Text()[:16] // ascending ids are cheaper to store
+	}
+	s.calls++
+	return s
+}
+
+func (p *callSessions) put(s callSession) {
+	s.used = time.Now().UnixMilli()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, s)
 }
 
 // liveSilence is the time without a message after which a subscription is probed, and after which an unanswered probe ends it.
@@ -536,7 +662,7 @@ func (e declaredError) Unwrap() error        { return e.err }
 func (e declaredError) Is(target error) bool { return target == e.code }
 func (e declaredError) As(target any) bool   { return errors.As(e.code, target) }
 
-func (s *sender) send(ctx context.Context, rdb redis.UniversalClient, command, name string, keys, args list,
+func (s *sender) send(ctx context.Context, rdb redis.UniversalClient, command, name string, idempotent bool, keys, args list,
 	declared ...FunctionError) (*reader, error) {
 	if err := errors.Join(keys.err, args.err); err != nil {
 		return nil, fmt.Errorf("call %s: %w", name, err)
@@ -545,7 +671,9 @@ func (s *sender) send(ctx context.Context, rdb redis.UniversalClient, command, n
 	var v any
 	var err error
 	if command == "FCALL" {
-		v, err = s.Write(ctx, rdb, words)
+		write := s.Begin(ctx, idempotent)
+		v, err = write.Send(ctx, rdb, words)
+		write.End()
 	} else {
 		v, err = rdb.Do(ctx, words...).Result()
 	}
@@ -617,7 +745,7 @@ func (f Tickets) TicketsOpen(ctx context.Context, a TicketsOpenArgs) (bool, erro
 	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
 	args.add(a.Seats, time.Millisecond)
-	r, err := f.sender.send(ctx, f.rdb, "FCALL", "tickets_open", keys, args)
+	r, err := f.sender.send(ctx, f.rdb, "FCALL", "tickets_open", false, keys, args)
 	if err != nil {
 		var none bool
 		return none, err
@@ -649,7 +777,7 @@ func (f Tickets) TicketsBuy(ctx context.Context, a TicketsBuyArgs) (int64, error
 	args.add(a.Show, time.Millisecond)
 	args.add(a.Seat, time.Millisecond)
 	args.add(a.Customer, time.Millisecond)
-	r, err := f.sender.send(ctx, f.rdb, "FCALL", "tickets_buy", keys, args, ErrNoSeat, ErrTaken)
+	r, err := f.sender.send(ctx, f.rdb, "FCALL", "tickets_buy", false, keys, args, ErrNoSeat, ErrTaken)
 	if err != nil {
 		var none int64
 		return none, err
@@ -668,7 +796,7 @@ func (f Tickets) TicketsLeft(ctx context.Context, a TicketsLeftArgs) (int64, err
 	keys, args := list{prefix: f.prefix}, list{}
 	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
-	return f.readTicketsLeft(f.sender.send(ctx, f.rdb, "FCALL_RO", "tickets_left", keys, args))
+	return f.readTicketsLeft(f.sender.send(ctx, f.rdb, "FCALL_RO", "tickets_left", true, keys, args))
 }
 
 // WatchTicketsLeft yields the reply of TicketsLeft, and again whenever it changes, until ctx ends. It needs evald.

@@ -21,20 +21,23 @@ const (
 
 	maxID    = 64
 	maxReply = 1 << 20
-	// minAge is how long a record is safe from eviction, in ms. Our clients retry for a shorter time.
-	minAge       = 15_000
-	dropBatch    = 256
-	scannedUsers = 256
+	// maxReplyOnFullDisk keeps replies, such as leased jobs, from taking more space than the calls free.
+	maxReplyOnFullDisk = 256
+	dropBatch          = 256
+	scannedUsers       = 256
 )
 
 const (
 	errSyntax   command.Error = "ERR a call id must have 1 to 64 bytes, none of them @"
 	errMismatch command.Error = "CALLID this id was used for a call with another function, database or arguments"
 	errNoReply  command.Error = "CALLID this call has already run, but its reply was too large to keep"
+	errReleased command.Error = "CALLID this id was released by a later call of its session"
 
-	// NOCALLID means that the call did not run, and could without its id.
-	errFull  command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
-	errDisk  command.Error = "NOCALLID the disk has no room for call ids"
+	// NOCALLID means that the call did not run. The first two pass, so a client tries again later.
+	errFull command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
+	errDisk command.Error = "NOCALLID the disk has no room for call ids"
+	// After an error that begins like these, a client does without ids.
+	errOff   command.Error = "NOCALLID call ids are off: call-id-max-memory is 0"
 	errState command.Error = "NOCALLID call ids are not available on a replica or in the debugger"
 )
 
@@ -48,13 +51,13 @@ type Table struct {
 	// Messages returns the number of Pub/Sub messages that the running unit has sent.
 	Messages func() int
 
-	records                    *engine.Queue
-	running                    [][]byte // keys of the calls in progress; those from depth on are spare buffers
-	depth                      int
-	scanned                    int // the user at whom the search for expired records continues
-	scratch                    []byte
-	oldest                     [engine.PrefetchBatch][]byte // scratch of Drop
-	replayed, evicted, refused uint64
+	records                     *engine.Queue
+	running                     [][]byte // keys of the calls in progress; those from depth on are spare buffers
+	depth                       int
+	scanned                     int // the user at whom the search for expired records continues
+	scratch                     []byte
+	oldest                      [engine.PrefetchBatch][]byte // scratch of Drop
+	replayed, released, refused uint64
 }
 
 func (t *Table) queue() *engine.Queue {
@@ -127,12 +130,22 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 	if c.Spec.CallFlags(c.Args)&command.MayReplicate == 0 { // no-writes
 		return do(c)
 	}
-	if err := t.admit(c.Env, user, memory); err != nil {
-		t.refused++
+	s := t.sessionOf(id, user)
+	if s.number < s.last {
+		return errReleased // a copy that was delayed on its way
+	}
+	diskFull := c.Env.RefuseWrites != nil && c.Env.Removals == command.AllRemovals
+	if err := t.admit(s, user, memory, diskFull); err != nil {
+		if err == errFull || err == errDisk {
+			t.refused++
+		}
 		return err
 	}
 
-	place := placeOf(c.Args)
+	place, longest := placeOf(c.Args), maxReply
+	if diskFull {
+		longest = maxReplyOnFullDisk
+	}
 	written, touches, messages := command.BeginDraft(out), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
@@ -143,11 +156,13 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		out.Error(err.Error())
 	}
 	t.scratch = append(binary.LittleEndian.AppendUint64(t.scratch[:0], sum), byte(out.Proto()))
-	if reply := written.Bytes(); len(reply) <= maxReply && !out.Full(0) {
+	if reply := written.Bytes(); len(reply) <= longest && !out.Full(0) {
 		t.scratch = append(t.scratch, reply...)
 	}
 	failure.TakeBack() // command.Call writes the error
-	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: max(1, t.KS.Now()), Place: place})
+	now := max(1, t.KS.Now())
+	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: now, Place: place})
+	t.advance(s, now)
 	return err
 }
 
@@ -186,20 +201,6 @@ func (t *Table) fingerprint(c *command.Ctx) uint64 {
 	return sum
 }
 
-// admit makes sure that one more record can be stored.
-func (t *Table) admit(env *command.Env, user string, memory int64) error {
-	if env.RefuseWrites != nil && env.Removals == command.AllRemovals {
-		return errDisk // records hold replies, such as leased jobs, and would take more space than the calls free
-	}
-	if t.KS.Linked() || t.KS.Following {
-		return errState
-	}
-	if !t.hasRoom(user, memory) {
-		return errFull
-	}
-	return nil
-}
-
 // Info returns the names and values of the fields in INFO stats.
 func (t *Table) Info() []any {
 	count, memory := 0, int64(0)
@@ -207,5 +208,5 @@ func (t *Table) Info() []any {
 		count, memory = t.queue().Len(), t.queue().Memory()
 	}
 	return []any{"call_ids", count, "call_ids_bytes", memory, "call_ids_replayed", t.replayed,
-		"call_ids_evicted", t.evicted, "call_ids_refused", t.refused}
+		"call_ids_released", t.released, "call_ids_evicted", 0, "call_ids_refused", t.refused}
 }

@@ -24,6 +24,7 @@ type client struct {
 	name     string
 	portable bool // no planned failover may close it
 	ids      int
+	callIDs  int // of pushWithCallID
 
 	conn     *endpoint // nil: not connected
 	node     int

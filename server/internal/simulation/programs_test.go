@@ -236,13 +236,17 @@ func takeLock(c *client, _ bool) {
 	c.outcome(c.do([]string{"EVAL", release, "1", "lock", owner}), 0, ":")
 }
 
-// pushWithCallID repeats a call through any node, for less than the 15 s for which its id is kept.
+// pushWithCallID repeats a call through any node. Half of its ids belong to the client's session, and release the one before.
 func pushWithCallID(c *client, _ bool) {
 	id := c.newID()
 	c.record(c.ledger, id, entry{})
+	callID := id
+	if c.callIDs++; c.callIDs%2 == 0 {
+		callID = fmt.Sprintf("~session-of-client-%s.%d", c.name, c.callIDs)
+	}
 	for began, repeats := time.Now(), false; time.Since(began) < 3*time.Second; repeats = true {
 		c.connect()
-		if got := c.do([]string{"FCALL", "push@" + id, "1", "ledger", id}); c.outcome(got, 0, ":") == ran {
+		if got := c.do([]string{"FCALL", "push@" + callID, "1", "ledger", id}); c.outcome(got, 0, ":") == ran {
 			if c.record(c.ledger, id, entry{outcome: ran, position: number(got[0])}); repeats {
 				c.reach("repeated call")
 			}

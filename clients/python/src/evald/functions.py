@@ -6,17 +6,36 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import copy
 import enum
 import json
 import math
+import os
 import re
 import secrets
 import time
 from collections.abc import AsyncGenerator as _AsyncGenerator, Callable, Generator as _Generator, Iterable, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 _T = TypeVar("_T")
+
+# The writes that need no call id.
+_IDEMPOTENT: list[str] = [
+    "lock_extend",
+    "lock_extend_many",
+    "rlock_extend",
+    "rwlock_extend",
+    "sem_refresh",
+    "sess_count",
+    "sess_get",
+    "sess_list",
+    "sess_read",
+    "sess_touch",
+    "cache_renew",
+    "queue_extend",
+]
 
 try:
     from redis.exceptions import ConnectionError as _ConnectionError, TimeoutError as _TimeoutError
@@ -32,13 +51,17 @@ except ImportError:  # another driver with execute_command
 class UnknownOutcomeError(_ConnectionError, _TimeoutError):
     """The reply to a write was lost: the call ran once or not at all."""
 
+    call_id: str | None = None
+    """Repeat the call with this id to learn the outcome. There is none if the server takes no ids, or the call needs none."""
+
 
 _RETRY_WINDOW = 10  # seconds; it ends well before the server may forget an id
 _RETRIES = 6  # their delays add up to more than a failover
 # Errors with which a server turns a call away without running it. redis-py replaces some codes by classes.
-_ID_REJECTED = re.compile(r"ResponseError: (NOCALLID |Function not found$)|NoPermissionError: .*'fcall'")
+_IDS_OFF = re.compile(r"ResponseError: NOCALLID call ids are ")
+_ID_REJECTED = re.compile(r"ResponseError: (NOCALLID call ids are |Function not found$)|NoPermissionError: .*'fcall'")
 _TRANSIENT = re.compile(r"(Connection|BusyLoading|ReadOnly|ClusterDown|TryAgain|MasterDown|MasterNotFound)Error")
-_OWN_RESULT = re.compile(r"ResponseError: (?!(MISCONF|NOREPLICAS|WRONGPASS|BUSY Redis) )")
+_OWN_RESULT = re.compile(r"ResponseError: (?!(NOCALLID|MISCONF|NOREPLICAS|WRONGPASS|BUSY Redis) )")
 
 
 def _is(kind: re.Pattern[str], error: Exception) -> bool:
@@ -58,13 +81,42 @@ def _decoded(reply: Any, encoding: str) -> Any:
     return reply.decode(encoding, "surrogateescape") if isinstance(reply, bytes) else reply
 
 
+class _Session:
+    """Numbers writes that follow each other. The server releases the id of one when the next arrives."""
+
+    def __init__(self) -> None:
+        self.name = f"{time.time_ns() >> 20:x}{secrets.token_urlsafe(10)}"  # ascending ids are cheaper to store
+        self.calls, self.used, self.pid = 0, 0.0, os.getpid()
+
+    @staticmethod
+    def take(idle: list[_Session]) -> _Session:
+        """Takes the most recently used session, unless the process was forked or may have been cloned from a snapshot since."""
+        with suppress(IndexError):
+            last = idle.pop()
+            if last.pid == os.getpid() and time.time() - last.used < _RETRY_WINDOW:
+                return last
+            idle.clear()
+        return _Session()
+
+    def next_id(self) -> str:
+        self.calls += 1
+        return f"~{self.name}.{self.calls}"
+
+
 class _Fcall(str):
     """The command name of one write. redis-py cannot exempt a command from its retries, but it encodes the name for every
     attempt, so a forbidden resend can be stopped here."""
 
     deadline = 0.0  # for resends
+    call_id: str | None = None
     sends = 0
     lost = False
+
+    @staticmethod
+    def of(*, resend: bool, call_id: str | None = None) -> _Fcall:
+        command = _Fcall("FCALL")
+        command.deadline, command.call_id = time.monotonic() + _RETRY_WINDOW if resend else 0, call_id
+        return command
 
     def encode(self, encoding: str = "utf-8", errors: str = "strict") -> bytes:
         self.sends += 1
@@ -85,7 +137,10 @@ class _Fcall(str):
                 return delay
             raise error
         if sends > 1 or attempt == _RETRIES or not _is(_TRANSIENT, error) or time.monotonic() + delay > self.deadline:
-            raise UnknownOutcomeError(f"outcome unknown: {error}") from error
+            named = "" if self.call_id is None else f" (call id {json.dumps(self.call_id)})"
+            unknown = UnknownOutcomeError(f"outcome unknown: {error}{named}")
+            unknown.call_id = self.call_id
+            raise unknown from error
         return delay
 
 
@@ -96,15 +151,21 @@ class EvaldSender:
         self._client = client
         self._prefix = _with_colon(prefix)
         self._plain_until = 0.0
+        self._idle: list[_Session] = []
+        self._call_id: str | None = None
 
     @staticmethod
-    def _over(client: Any, prefix: str) -> EvaldSender:
+    def _over(client: Any, prefix: str, call_id: str | None) -> EvaldSender:
         """Returns the sender for a client. One that is a sender already applies its own prefix, and no second one."""
         if not isinstance(client, EvaldSender):
-            return EvaldSender(client, prefix=prefix)
-        if prefix and _with_colon(prefix) != client._prefix:
+            client = EvaldSender(client, prefix=prefix)
+        elif prefix and _with_colon(prefix) != client._prefix:
             raise ValueError(f"the sender has the prefix {client._prefix!r}: pass the prefix to the sender only")
-        return client
+        sender: EvaldSender = client
+        if call_id is not None:
+            sender = copy.copy(sender)
+            sender._call_id = _text(call_id).decode()
+        return sender
 
     def execute_command(self, *words: Any) -> Any:
         if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
@@ -113,29 +174,60 @@ class EvaldSender:
             words = (*words[:3], *keys, *words[end:])
         if words[0] != "FCALL":
             return self._send(*words)
-        now = time.monotonic()
-        if now < self._plain_until:
-            return self._deliver(0, *words[1:])
-        call_id = f"{time.time_ns() >> 20:x}{secrets.token_urlsafe(10)}"  # ascending ids are cheaper to store
+        name, rest = words[1], words[2:]
+        if name in _IDEMPOTENT:
+            return self._deliver(_Fcall.of(resend=True), name, *rest)
+        own_id = self._own_id(name)
+        if own_id is None and time.monotonic() < self._plain_until:
+            return self._deliver(_Fcall.of(resend=False), name, *rest)
         try:
-            return self._deliver(now + _RETRY_WINDOW, f"{words[1]}@{call_id}", *words[2:])
+            return self._with_id(own_id, name, *rest)
         except Exception as error:
-            if not _is(_ID_REJECTED, error):
+            if not _is(_ID_REJECTED, error) or not _is(_IDS_OFF, error) and self._knows_ids(name, *rest):
                 raise
-            self._plain_until = now + (1 if str(error).startswith("NOCALLID") else 60)
+            if own_id is not None:
+                raise ValueError(f"the server takes no call id for this call: {error}") from error
+            if type(error) is _ResponseError:  # a permission may also be missing without the id
+                self._plain_until = time.monotonic() + 60
+        reply = self._deliver(_Fcall.of(resend=False), name, *rest)
+        self._plain_until = time.monotonic() + 60
+        return reply
+
+    def _own_id(self, function: str) -> str | None:
+        return self._call_id
+
+    def _with_id(self, own_id: str | None, name: str, *rest: Any) -> Any:
+        if own_id is not None:
+            return self._deliver(_Fcall.of(resend=True, call_id=own_id), f"{name}@{own_id}", *rest)
+        session = _Session.take(self._idle)
+        command = _Fcall.of(resend=True, call_id=session.next_id())
         try:
-            return self._deliver(0, *words[1:])
-        except Exception as error:
-            if _is(_ID_REJECTED, error):  # the id was not the reason
-                self._plain_until = 0
+            return self._deliver(command, f"{name}@{command.call_id}", *rest)
+        except BaseException as error:
+            command.lost = command.lost or not isinstance(error, Exception)  # cancelled
             raise
+        finally:
+            if not command.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
+                session.used = time.time()
+                self._idle.append(session)
+
+    def _knows_ids(self, name: str, *rest: Any) -> bool:
+        """Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an
+        empty one."""
+        try:
+            self._send("FCALL", f"{name}@", *rest)
+        except Exception as error:
+            if _is(_ID_REJECTED, error):
+                return False
+            if not str(error).startswith("a call id"):
+                raise
+        return True
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return [self._prefix.encode() + key for key in keys]
 
-    def _deliver(self, deadline: float, *words: Any) -> Any:
-        command, attempt = _Fcall("FCALL"), 0
-        command.deadline = deadline
+    def _deliver(self, command: _Fcall, *words: Any) -> Any:
+        attempt = 0
         while True:
             try:
                 return self._send(command, *words)
@@ -166,15 +258,21 @@ class AsyncEvaldSender:
         self._client = client
         self._prefix = _with_colon(prefix)
         self._plain_until = 0.0
+        self._idle: list[_Session] = []
+        self._call_id: str | None = None
 
     @staticmethod
-    def _over(client: Any, prefix: str) -> AsyncEvaldSender:
+    def _over(client: Any, prefix: str, call_id: str | None) -> AsyncEvaldSender:
         """Returns the sender for a client. One that is a sender already applies its own prefix, and no second one."""
         if not isinstance(client, AsyncEvaldSender):
-            return AsyncEvaldSender(client, prefix=prefix)
-        if prefix and _with_colon(prefix) != client._prefix:
+            client = AsyncEvaldSender(client, prefix=prefix)
+        elif prefix and _with_colon(prefix) != client._prefix:
             raise ValueError(f"the sender has the prefix {client._prefix!r}: pass the prefix to the sender only")
-        return client
+        sender: AsyncEvaldSender = client
+        if call_id is not None:
+            sender = copy.copy(sender)
+            sender._call_id = _text(call_id).decode()
+        return sender
 
     async def execute_command(self, *words: Any) -> Any:
         if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
@@ -183,29 +281,60 @@ class AsyncEvaldSender:
             words = (*words[:3], *keys, *words[end:])
         if words[0] != "FCALL":
             return await self._send(*words)
-        now = time.monotonic()
-        if now < self._plain_until:
-            return await self._deliver(0, *words[1:])
-        call_id = f"{time.time_ns() >> 20:x}{secrets.token_urlsafe(10)}"  # ascending ids are cheaper to store
+        name, rest = words[1], words[2:]
+        if name in _IDEMPOTENT:
+            return await self._deliver(_Fcall.of(resend=True), name, *rest)
+        own_id = self._own_id(name)
+        if own_id is None and time.monotonic() < self._plain_until:
+            return await self._deliver(_Fcall.of(resend=False), name, *rest)
         try:
-            return await self._deliver(now + _RETRY_WINDOW, f"{words[1]}@{call_id}", *words[2:])
+            return await self._with_id(own_id, name, *rest)
         except Exception as error:
-            if not _is(_ID_REJECTED, error):
+            if not _is(_ID_REJECTED, error) or not _is(_IDS_OFF, error) and await self._knows_ids(name, *rest):
                 raise
-            self._plain_until = now + (1 if str(error).startswith("NOCALLID") else 60)
+            if own_id is not None:
+                raise ValueError(f"the server takes no call id for this call: {error}") from error
+            if type(error) is _ResponseError:  # a permission may also be missing without the id
+                self._plain_until = time.monotonic() + 60
+        reply = await self._deliver(_Fcall.of(resend=False), name, *rest)
+        self._plain_until = time.monotonic() + 60
+        return reply
+
+    def _own_id(self, function: str) -> str | None:
+        return self._call_id
+
+    async def _with_id(self, own_id: str | None, name: str, *rest: Any) -> Any:
+        if own_id is not None:
+            return await self._deliver(_Fcall.of(resend=True, call_id=own_id), f"{name}@{own_id}", *rest)
+        session = _Session.take(self._idle)
+        command = _Fcall.of(resend=True, call_id=session.next_id())
         try:
-            return await self._deliver(0, *words[1:])
-        except Exception as error:
-            if _is(_ID_REJECTED, error):  # the id was not the reason
-                self._plain_until = 0
+            return await self._deliver(command, f"{name}@{command.call_id}", *rest)
+        except BaseException as error:
+            command.lost = command.lost or not isinstance(error, Exception)  # cancelled
             raise
+        finally:
+            if not command.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
+                session.used = time.time()
+                self._idle.append(session)
+
+    async def _knows_ids(self, name: str, *rest: Any) -> bool:
+        """Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an
+        empty one."""
+        try:
+            await self._send("FCALL", f"{name}@", *rest)
+        except Exception as error:
+            if _is(_ID_REJECTED, error):
+                return False
+            if not str(error).startswith("a call id"):
+                raise
+        return True
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return [self._prefix.encode() + key for key in keys]
 
-    async def _deliver(self, deadline: float, *words: Any) -> Any:
-        command, attempt = _Fcall("FCALL"), 0
-        command.deadline = deadline
+    async def _deliver(self, command: _Fcall, *words: Any) -> Any:
+        attempt = 0
         while True:
             try:
                 return await self._send(command, *words)
@@ -986,10 +1115,13 @@ def _read_sem_release(reply: Any) -> Literal["released", "lost"]:
 
 
 class Lock:
-    """The functions of the library lock, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library lock, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1150,8 +1282,8 @@ class Lock:
 class AsyncLock:
     """The functions of the library lock, over a redis.asyncio.Redis. Lock describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1525,10 +1657,13 @@ def _read_rl_token_bucket(reply: Any) -> RlTokenBucket:
 
 
 class Ratelimit:
-    """The functions of the library ratelimit, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library ratelimit, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1611,8 +1746,8 @@ class Ratelimit:
 class AsyncRatelimit:
     """The functions of the library ratelimit, over a redis.asyncio.Redis. Ratelimit describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1904,10 +2039,13 @@ def _read_lb_trim(reply: Any) -> LbTrim:
 
 
 class Leaderboard:
-    """The functions of the library leaderboard, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library leaderboard, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2086,8 +2224,8 @@ class Leaderboard:
 class AsyncLeaderboard:
     """The functions of the library leaderboard, over a redis.asyncio.Redis. Leaderboard describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2354,10 +2492,13 @@ def _read_sess_update(reply: Any) -> SessUpdate:
 
 
 class Session:
-    """The functions of the library session, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library session, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2442,8 +2583,8 @@ class Session:
 class AsyncSession:
     """The functions of the library session, over a redis.asyncio.Redis. Session describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2700,10 +2841,13 @@ def _read_cache_wb_take(reply: Any) -> CacheWbTake:
 
 
 class Cache:
-    """The functions of the library cache, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library cache, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2812,8 +2956,8 @@ class Cache:
 class AsyncCache:
     """The functions of the library cache, over a redis.asyncio.Redis. Cache describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3203,10 +3347,13 @@ def _read_stock_reserve(reply: Any) -> StockReserve:
 
 
 class Util:
-    """The functions of the library util, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
+    """The functions of the library util, over a redis.Redis. `prefix` and a colon are put before every key and channel.
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = EvaldSender._over(redis, prefix)
+    With `call_id`, such as an order number, the object is for one write. Repeats with the same id and arguments get the first reply.
+    """
+
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = EvaldSender._over(redis, prefix, call_id)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3383,8 +3530,8 @@ class Util:
 class AsyncUtil:
     """The functions of the library util, over a redis.asyncio.Redis. Util describes them."""
 
-    def __init__(self, redis: Any, *, prefix: str = "") -> None:
-        self._redis = AsyncEvaldSender._over(redis, prefix)
+    def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -4354,6 +4501,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL lock_extend 1 lock:{report} 5f0c1e 10000
 redis.register_function{
@@ -4390,6 +4538,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL lock_extend_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e 10000
 redis.register_function{
@@ -4608,6 +4757,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL rlock_extend 1 rlock:{job} w1 10000
 redis.register_function{
@@ -4689,6 +4839,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL rwlock_extend 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000 read
 redis.register_function{
@@ -4953,6 +5104,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sem_refresh 2 sem:{db} sem:{db}:weights w1 10000
 redis.register_function{
@@ -8120,6 +8272,7 @@ end
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 redis.register_function{
@@ -8321,6 +8474,7 @@ end),
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
@@ -8349,6 +8503,7 @@ end),
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 redis.register_function{
@@ -8391,6 +8546,7 @@ end),
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 redis.register_function{
@@ -8557,6 +8713,7 @@ end),
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 redis.register_function{
@@ -9208,6 +9365,7 @@ end),
 -- @change A new lease, shorter or longer, replaces the running one.
 -- @complexity O(n) with n entries
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.3.0
 -- @example FCALL cache_renew 1 cache:{p17} load-1 5000
 redis.register_function{
@@ -10732,6 +10890,7 @@ end),
 -- @change A new lease applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
+-- @idempotent
 -- @since 0.1.0
 -- @example FCALL queue_extend 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead job-1 1 30000
 redis.register_function{

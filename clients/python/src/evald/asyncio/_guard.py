@@ -28,7 +28,7 @@ PROBE_WINDOW = 0.1
 _UNAVAILABLE = re.compile(
     r"(ReadOnly|Cluster(Down)?|TryAgain|MasterDown|OutOfMemory|Moved|SlotNotCovered)Error: "
     r"|RedisClusterException: Redis Cluster cannot be connected"
-    r"|ResponseError: (CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED) "
+    r"|ResponseError: (CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|NOCALLID|MOVED) "
 )
 _NOT_WRITABLE = re.compile(r"(ReadOnly|Moved)Error: |ResponseError: (MOVED|NOREPLICAS) ")
 # Older versions of redis-py have no class for a full pool. Error 24 is EMFILE.
@@ -62,7 +62,7 @@ def is_inconclusive(error: BaseException) -> bool:
 
 def is_full(error: BaseException) -> bool:
     """Whether the server has refused a write for lack of memory or disk space."""
-    return type(error).__name__ == "OutOfMemoryError" or str(error).startswith(("OOM ", "MISCONF "))
+    return type(error).__name__ == "OutOfMemoryError" or str(error).startswith(("OOM ", "MISCONF ", "NOCALLID "))
 
 
 def refuses_writes(error: BaseException) -> bool:

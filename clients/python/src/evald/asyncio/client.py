@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import copy
 import math
 import time
 from collections.abc import Callable
@@ -37,7 +38,20 @@ class Evald:
         self._client = client
         self._log = Log(client)
         self._prefix = functions._with_colon(prefix)
-        self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
+        self._connection = Connection(client, prefix=prefix, progress=self._log.watchdog.progress)
+        self.functions = Functions(self._connection)
+
+    def with_call_id(self, call_id: str) -> Evald:
+        """A view for one write, which then has this call id, such as an order number, instead of an automatic one.
+
+        For the server's call-id-ttl, a repeat with the same id and arguments gets the first reply. Another write with
+        the id fails with CALLID, so do not make a lock or a worker from the view.
+        """
+        if not isinstance(call_id, str):
+            raise TypeError("a call id must be a string")
+        view = copy.copy(self)
+        view.functions = Functions(self._connection, call_id)
+        return view
 
     async def load(self) -> None:
         """Loads the functions, except where a newer version is loaded. Calls load what is missing or older.
@@ -134,13 +148,13 @@ class Evald:
 class Functions:
     """Typed calls of every function of the library, for what the classes of this package do not have."""
 
-    def __init__(self, connection: Connection) -> None:
-        self.lock = functions.AsyncLock(connection)
-        self.ratelimit = functions.AsyncRatelimit(connection)
-        self.leaderboard = functions.AsyncLeaderboard(connection)
-        self.session = functions.AsyncSession(connection)
-        self.cache = functions.AsyncCache(connection)
-        self.util = functions.AsyncUtil(connection)
+    def __init__(self, connection: Connection, call_id: str | None = None) -> None:
+        self.lock = functions.AsyncLock(connection, call_id=call_id)
+        self.ratelimit = functions.AsyncRatelimit(connection, call_id=call_id)
+        self.leaderboard = functions.AsyncLeaderboard(connection, call_id=call_id)
+        self.session = functions.AsyncSession(connection, call_id=call_id)
+        self.cache = functions.AsyncCache(connection, call_id=call_id)
+        self.util = functions.AsyncUtil(connection, call_id=call_id)
 
 
 _CHECK_WAIT = 2  # seconds that calls wait for the first version check, which a silent primary of other keys may delay
@@ -158,6 +172,9 @@ class Connection(functions.AsyncEvaldSender):
         self._progress = progress
         self._loading = Flight()  # one load at a time; the others wait for it
         self._due: dict[str, float] = {}  # of each library's next check; without an entry, calls wait for the first
+
+    def _own_id(self, function: str) -> str | None:
+        return None if function == "lb_create" else self._call_id  # the id is for the score that makes a board
 
     async def _send(self, command: str, *words: Any) -> Any:
         try:

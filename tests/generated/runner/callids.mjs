@@ -1,0 +1,15 @@
+const named = (evald, callId) => (callId === undefined ? evald : evald.withCallId(callId));
+
+export default {
+  async 'connect.sequence'(evald, { name = 'n', callId, times = 1 }) {
+    try {
+      let block;
+      for (let i = 0; i < times; i++) block = await named(evald, callId).functions.util.seqBlock({ counter: `seq:{${name}}`, n: 1 });
+      return { first: Number(block.first) };
+    } catch (error) {
+      if (error.name !== 'UnknownOutcomeError') throw error;
+      return { unknown: error.message.includes(error.callId), callId: error.callId };
+    }
+  },
+  'connect.score': async (evald, { callId }) => (await named(evald, callId).board('g', 'goals').submit('ann', 1, { op: 'incr' })).score,
+};

@@ -1,0 +1,27 @@
+from __future__ import annotations
+
+from typing import Any
+
+from shared import done
+
+
+def named(app: Any, call_id: str | None) -> Any:
+    return app if call_id is None else app.with_call_id(call_id)
+
+
+async def sequence(app: Any, name: str = "n", callId: str | None = None, times: int = 1) -> dict[str, Any]:
+    try:
+        for _ in range(times):
+            block = await done(named(app, callId).functions.util.seq_block(counter=f"seq:{{{name}}}", n=1))
+    except Exception as error:
+        if type(error).__name__ != "UnknownOutcomeError":
+            raise
+        return {"unknown": error.call_id in str(error), "callId": error.call_id}
+    return {"first": int(block.first)}
+
+
+async def score(app: Any, callId: str) -> float:
+    return (await done(named(app, callId).board("g", "goals").submit("ann", 1, op="incr"))).score
+
+
+OPERATIONS = {"connect.sequence": sequence, "connect.score": score}
