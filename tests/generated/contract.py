@@ -34,7 +34,7 @@ def main(contracts: str, client: str) -> None:
             if asynchronous:
                 got = asyncio.run(got)
             sent[1], _, call_id = sent[1].partition("@")
-            assert bool(call_id) != c["reads"], sent
+            assert bool(call_id) == c["needsId"], sent
             assert words(sent) == words(want), (sent, want)
             assert plain(got) == c["decoded"], (c["name"], plain(got), c["decoded"])
     print(len(calls), "calls")

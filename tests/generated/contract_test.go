@@ -30,6 +30,7 @@ type contract struct {
 	Keys    []string       `json:"keys"`  // that must be sent
 	Args    []string       `json:"args"`
 	Reads   bool           `json:"reads"`
+	NeedsID bool           `json:"needsId"`
 	Reply   any            `json:"reply"`   // of the server
 	Decoded any            `json:"decoded"` // what the caller must get
 }
@@ -136,7 +137,7 @@ func contractOf(t *testing.T, rdb *redis.Client, p scripts.Pattern) contract {
 	}
 	n, _ := strconv.Atoi(words[2])
 	c := contract{Library: p.Library, Name: p.Name, Params: map[string]any{}, Keys: words[3 : 3+n], Args: words[3+n:],
-		Reads: words[0] == "FCALL_RO", Reply: reply}
+		Reads: words[0] == "FCALL_RO", NeedsID: words[0] == "FCALL" && !p.Idempotent, Reply: reply}
 	for _, x := range []struct {
 		params []scripts.Param
 		words  []string
