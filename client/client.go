@@ -13,6 +13,7 @@
 //   - Several at a time: [Semaphore]. One leader among processes: [Election]. Waiting for each other: [Latch], [Barrier].
 //   - Limits: [Limiter] with [GCRA], [FixedWindow], [SlidingLog], [SlidingCounter] or [TokenBucket]; [LimitHTTP] for a
 //     web server.
+//   - Billing: [Balance] for prepaid credit, [Limiter.Budget] for an allowance that refills.
 //   - Ranks: [Board].
 //   - Sessions: [Sessions]; [SessionHTTP] for a web server.
 //   - Caching: [Cache], [WriteBehind], [HotItems].

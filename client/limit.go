@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 )
@@ -256,47 +255,6 @@ func (l *Limiter) penalty(ctx context.Context, id string, limit int64, window, b
 	return Blocked{Blocked: r.int() == 1, Strikes: r.int(), RetryAfter: max(0, r.ms())}, r.err
 }
 
-// Reserve takes an estimate from a token bucket before the real use is known. Settle or Cancel ends the
-// hold. If neither comes in time, the units go back to the bucket.
-func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, operation string, estimate int64, hold time.Duration) (Result, error) {
-	r, err := l.c.array(ctx, 5, "rl_reserve", l.reserveKeys(id), operation, estimate, bucket.Capacity, bucket.Refill,
-		ms(bucket.Interval), ms(hold))
-	if err != nil {
-		return Result{}, err
-	}
-	return r.result()
-}
-
-// Settle ends a hold with the units that were really used. It returns ErrNotFound if the hold was ended
-// before, or ran out.
-func (l *Limiter) Settle(ctx context.Context, id string, bucket TokenBucket, operation string, actual int64) (remaining int64, err error) {
-	r, err := l.c.array(ctx, 3, "rl_settle", l.reserveKeys(id), operation, actual, bucket.Capacity, bucket.Refill,
-		ms(bucket.Interval))
-	if err != nil {
-		return 0, err
-	}
-	found := r.int() == 1
-	r.int()
-	remaining = r.int()
-	if !found && r.err == nil {
-		r.err = fmt.Errorf("settle %s: %w", operation, ErrNotFound)
-	}
-	return remaining, r.err
-}
-
-// Cancel ends a hold of which nothing was used. It returns ErrNotFound if the hold was ended before, or ran out.
-func (l *Limiter) Cancel(ctx context.Context, id string, bucket TokenBucket, operation string) error {
-	r, err := l.c.array(ctx, 3, "rl_cancel", l.reserveKeys(id), operation, bucket.Capacity, bucket.Refill,
-		ms(bucket.Interval))
-	if err != nil {
-		return err
-	}
-	if r.int() == 0 {
-		return fmt.Errorf("cancel %s: %w", operation, ErrNotFound)
-	}
-	return r.err
-}
-
 // Enter counts a call in progress. An id may have only so many (most) at once. The call ends by Leave, or
 // after the lease if its process dies. To enter the same call again renews its lease.
 func (l *Limiter) Enter(ctx context.Context, id, call string, most int64, lease time.Duration) (Result, error) {
@@ -314,9 +272,4 @@ func (l *Limiter) Leave(ctx context.Context, id, call string) error {
 		err = ErrLost
 	}
 	return err
-}
-
-func (l *Limiter) reserveKeys(id string) []string {
-	key := l.key(TokenBucket{}, id)
-	return []string{key, key + ":holds", key + ":costs"}
 }

@@ -97,14 +97,19 @@ func (l *Lock) Release(ctx context.Context) error {
 		giveBack(ctx, l.free) // the server may keep it a little longer
 		return ErrLost
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	select {
 	case <-l.done: // some kinds would be acquired again by a renewal that arrives after the release
 	case <-time.After(time.Second):
 	}
+	return freeWithRetries(ctx, l.free)
+}
+
+// freeWithRetries repeats free until the server replies or ctx ends. It returns ErrLost if the lease was not held any more.
+func freeWithRetries(ctx context.Context, free func(ctx context.Context) (held bool, err error)) error {
 	for mayHaveRun := false; ; {
-		held, err := l.free(ctx)
+		held, err := free(ctx)
 		if err == nil && !held && !mayHaveRun {
 			return ErrLost
 		}
@@ -114,6 +119,9 @@ func (l *Lock) Release(ctx context.Context) error {
 		mayHaveRun = mayHaveRun || errors.Is(err, ErrUnknownOutcome)
 	}
 }
+
+// releaseTimeout is how long a release is retried.
+const releaseTimeout = 5 * time.Second
 
 // releasePause is the time between two attempts of a release.
 const releasePause = 100 * time.Millisecond

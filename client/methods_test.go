@@ -15,6 +15,7 @@ func kinds(c *Client) []any {
 	return []any{c, NewNamedLimiter(c, Unnamed), NewQueue(c, name()), NewStock(c, name()), NewLatch(c, name()),
 		NewBarrier(c, name(), 1, time.Minute), newBoard(c), NewSessions(c, SessionOptions{Name: "test"}),
 		NewCache[string](c, CacheOptions{Name: "test", Group: name(), Sample: 1, Timeout: time.Minute}),
+		NewBalance(c, name(), BalanceOptions{}), NewNamedLimiter(c, "test").Budget(name(), TokenBucket{1, 1, time.Minute}),
 		NewWriteBehind(c, name(), 0), NewHotItems(c, name(), 10, time.Minute), NewBloom(c, name(), BloomOptions{Capacity: 10, TTL: time.Minute}),
 		NewMutex(c, name(), o), NewMultiMutex(c, name(), []string{name(), name()}, o), NewRWMutex(c, name(), o), NewFairMutex(c, name(), o),
 		NewReentrantMutex(c, name(), o), NewSemaphore(c, name(), 1, o), NewElection(c, name(), "here", o)}
@@ -97,6 +98,10 @@ func TestEveryMethod(t *testing.T) {
 						case *Lock:
 							if result != nil {
 								result.Release(t.Context())
+							}
+						case *Hold:
+							if result != nil {
+								result.Cancel(t.Context())
 							}
 						case *Worker:
 							result.Stop(t.Context())

@@ -15,7 +15,7 @@ var write = flag.Bool("write", false, "regenerate docs/reference/functions.md")
 // guide returns the pages that teach a library.
 func guide(t *testing.T, library string) (text string) {
 	t.Helper()
-	pages := map[string][]string{"lock": {"locks"}, "ratelimit": {"rate-limits"}, "leaderboard": {"leaderboards"},
+	pages := map[string][]string{"lock": {"locks"}, "ratelimit": {"rate-limits", "budgets"}, "leaderboard": {"leaderboards"},
 		"session": {"sessions"}, "cache": {"caching"}, "util": {"queues", "utilities"}}
 	for _, page := range pages[library] {
 		b, err := os.ReadFile("../docs/build/patterns-" + page + ".md")

@@ -32,7 +32,7 @@ type area struct{ name, purpose string }
 func areas() []area {
 	return []area{
 		{"lock", "Mutexes, reentrant, read-write and fair locks, semaphores, leader election, fencing."},
-		{"ratelimit", "Rate limits by seven algorithms, several limits in one call, refunds, reservations, penalties."},
+		{"ratelimit", "Rate limits by seven algorithms, several limits in one call, refunds, penalties, budgets, prepaid balances."},
 		{"leaderboard", "Boards with ranks of three kinds, exact first-come ties, pages, seasons."},
 		{"session", "Sessions with absolute and idle expiry, a cap per user, compare-and-set, rotation."},
 		{"cache", "Cache entries filled under a lease, stale-while-revalidate, tags, versions."},

@@ -89,6 +89,7 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 		"HSET lb:{a}:o:info order desc ranks dense ties first parts df", "FCALL lb_create 3" + first + "desc dense first",
 		"FCALL lb_submit 3" + first + "ann 1",
 		"SET stock:{a} 5", "FCALL stock_reserve 3 stock:{a} stock:{a}:holds stock:{a}:qty cart 1 3600000",
+		"FCALL balance_top_up 1 prepaid:{a} pay 5", "FCALL balance_reserve 3 prepaid:{a} prepaid:{a}:holds prepaid:{a}:costs x 1 3600000",
 		"FCALL idem_begin 1 idem:{a} try print 3600000", "FCALL idem_begin 1 idem:{b} try print 3600000",
 		"FCALL idem_complete 1 idem:{b} try 200 " + strings.Repeat("x", 5000) + " 3600000",
 		"FCALL seq_block 1 seq:{a} 1", "FCALL id_snowflake 1 id:{a} 1 1", "FCALL once 1 once:{a} 3600000",
@@ -144,7 +145,7 @@ func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
 // prefixed puts a client's prefix before the keys of storeIrreplaceable.
 func prefixed(prefix string) *strings.Replacer {
 	var pairs []string
-	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen decay wb fenced") {
+	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen decay wb fenced prepaid") {
 		pairs = append(pairs, " "+kind+":{", " "+prefix+kind+":{")
 	}
 	return strings.NewReplacer(pairs...)

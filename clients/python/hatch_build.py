@@ -16,6 +16,10 @@ WITHOUT_ASYNCIO = [
     (r"\bAcquiring\((.*)\)$", r"\1"),
     (r"\bAcquiring, ", ""),
     (r"\bAcquiring\b", "Lock"),
+    (r"^from evald\.asyncio\._holding .*\n", ""),
+    (r"\bHolding\((.*)\)$", r"\1"),
+    (r"\bHolding\[Hold\]", "Hold"),
+    (r"\b__a(enter|exit)__\b", r"__\1__"),
     (r"\b(async|await) ", ""),
     (r"\bAwaitable\[(\w+)\]", r"\1"),
     (r"\bAwaitable, ", ""),
@@ -31,6 +35,7 @@ WITHOUT_ASYNCIO = [
 def write_synchronous() -> None:
     modules = ["_guard", "board", "cache", "client", "gate", "limiter", "mutex", "sessions"]
     modules += ["_library", "_locker", "_release", "_wake", "election", "queue", "semaphore", "worker"]
+    modules += ["_budget", "account", "balance"]
     files = {package / f"asyncio/{name}.py": package / f"{name}.py" for name in modules}
     files[here / "tests/test_asyncio.py"] = here / "tests/test_threads.py"
     for source, target in files.items():

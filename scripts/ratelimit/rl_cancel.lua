@@ -2,8 +2,8 @@
 -- @name rl_cancel
 -- @purpose Cancel a reservation made by rl_reserve, and return its tokens to the bucket.
 -- @key bucket (hash) the bucket
--- @key holds (zset) reservation id to deadline
--- @key costs (hash) reservation id to tokens
+-- @key holds (zset) reservation id to deadline, and records of ended reservations
+-- @key costs (hash) reservation id to tokens, and those records
 -- @arg id (string) the reservation's id
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
@@ -19,8 +19,14 @@
 -- include: shared/clock.lua ratelimit/shared/reserve.lua
 
 local id, p = ARGV[1], nil
-local bad = needs_text(id, 'id')
+local bad = needs_hold_id(id)
 if not bad then p, bad = token_bucket.parse(ARGV[2], ARGV[3], ARGV[4]) end
 if bad then return bad end
 
-return settle_hold(KEYS, id, 0, p, now_ms())
+local b, returned = open_budget(KEYS, id, p, now_ms()), 0
+if b.state == 'held' or b.state == 'expired' then
+  sweep_holds(b)
+  returned = end_hold(b)
+  store_budget(b, returned)
+end
+return {b.state == 'held' and 1 or 0, returned, math.max(0, b.tokens)}

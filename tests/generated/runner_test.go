@@ -92,10 +92,10 @@ func goRunner(owner *testing.T, addr string) runner {
 		}),
 	}
 	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), queueOperations(),
-		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations()} {
+		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations(), callIDOperations(),
+		accountOperations()} {
 		maps.Copy(operations, area)
 	}
-	maps.Copy(operations, callIDOperations())
 	objects := map[string]any{"": rdb}
 	return func(t *testing.T, r request) []byte {
 		if operations[r.Op] == nil {
@@ -117,7 +117,8 @@ func goRunner(owner *testing.T, addr string) runner {
 
 // errorClass returns the name that an error has in the other clients.
 func errorClass(err error) string {
-	classes := map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict}
+	classes := map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict,
+		"SettledError": client.ErrSettled}
 	for class, kind := range classes {
 		if errors.Is(err, kind) {
 			return class + ": "

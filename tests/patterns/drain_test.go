@@ -36,18 +36,3 @@ func TestInterruptedTryIsReplacedOnce(t *testing.T) {
 		c.want("[1 1]", "queue_nack", queueKeys, "j", 2, 0)
 	})
 }
-
-func TestSettleInDebtAndAfterExpiry(t *testing.T) {
-	each(t, func(_ *testing.T, c *caller) {
-		const hour = 3600000
-		k := keys("bucket", "holds", "costs")
-		c.call("rl_reserve", k, "late", 5, 10, 1, hour, 10)
-		c.pass(20)
-		c.unchanged("settling an expired hold", func() { c.want("[0 0 10]", "rl_settle", k, "late", 8, 10, 1, hour) })
-
-		c.call("rl_reserve", k, "a", 5, 10, 1, hour, hour)
-		c.call("rl_reserve", k, "b", 5, 10, 1, hour, hour)
-		c.want("[1 -3 0]", "rl_settle", k, "a", 8, 10, 1, hour)
-		c.want("[1 5 2]", "rl_settle", k, "b", 0, 10, 1, hour) // the debt was 3
-	})
-}

@@ -1,10 +1,23 @@
 import { ConflictError as ConflictReply } from './functions.js';
 
-export { UnknownOutcomeError } from './functions.js';
+export { SettledError, UnknownOutcomeError } from './functions.js';
 
 /** Somebody else holds it: a lock, or the place of a session. */
 export class TakenError extends Error {
   override name = 'TakenError';
+}
+
+/** A budget or balance cannot cover a hold. */
+export class InsufficientError extends TakenError {
+  override name = 'InsufficientError';
+
+  /** `retryAfter` is the ms until a budget covers the hold; Infinity for a balance, or a hold above the capacity. */
+  constructor(
+    readonly available: number,
+    readonly retryAfter: number,
+  ) {
+    super(`only ${available} is available`);
+  }
 }
 
 /** It ran out, or was taken away: a lock's time passed before it could be renewed. */

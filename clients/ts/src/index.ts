@@ -1,4 +1,5 @@
 /** Locks, rate limits, leaderboards, sessions and caches on Redis 7 or evald. Every call is one atomic function. */
+import { Balance, type BalanceOptions } from './balance.js';
 import { Board, type BoardOptions } from './board.js';
 import { Cache, type CacheOptions } from './cache.js';
 import { capacity } from './capacity.js';
@@ -104,6 +105,11 @@ export class Evald {
     return new Limiter(this.functions.ratelimit, limit, this.log);
   }
 
+  /** A prepaid balance, which is 0 until its first top-up. */
+  balance(name: string, options?: BalanceOptions): Balance {
+    return new Balance(this.functions.ratelimit, name, options);
+  }
+
   board(group: string, name: string, options?: BoardOptions): Board {
     return new Board(this.functions.leaderboard, group, name, options);
   }
@@ -118,9 +124,13 @@ export class Evald {
 }
 
 export { Board, Cache, Election, Limiter, Mutex, Queue, Semaphore, Sessions, functions };
+export { Account, Hold } from './account.js';
+export { Balance };
 export { Worker } from './worker.js';
 export { Lock } from './lock.js';
 export * from './errors.js';
+export type { HoldOptions, Settlement } from './account.js';
+export type { BalanceOptions, BalanceState } from './balance.js';
 export type { BoardOptions, Row } from './board.js';
 export type { CacheOptions, Serializer } from './cache.js';
 export type { CampaignOptions, ElectionOptions, Leader } from './election.js';

@@ -1,3 +1,5 @@
+import { Account } from './account.js';
+import { budgetCalls } from './budget.js';
 import type { Ratelimit } from './functions.js';
 import { namespace, tagged } from './keys.js';
 import { Log } from './log.js';
@@ -62,6 +64,15 @@ export class Limiter {
       .rlPeek({ key, algorithm: this.rule.algorithm ?? 'gcra', ...params })
       .catch(() => ({ limit, remaining: limit, resetAfter: 0 })); // a full Redis also refuses to load the library
     return this.log.localCounts.take(key, stored, Number(window), Number(cost));
+  }
+
+  /**
+   * The token bucket of an id as an account, for costs that are known only afterwards. A settled hold is known for 10 minutes. To
+   * reserve its id again begins new work, which is charged too. Throws TypeError for other algorithms.
+   */
+  budget(id: string): Account {
+    if (this.rule.algorithm !== 'token_bucket') throw new TypeError('a budget needs a token bucket');
+    return new Account(budgetCalls(this.functions, this.key(id), this.rule));
   }
 
   /** Forgets what an id has used. */

@@ -8,7 +8,7 @@ import { tagged } from './keys.js';
 const VALIDITY = 0.9;
 /** How long, in ms, a request may take when the caller has no time left. */
 const GRACE = 1000;
-const RELEASE_TIMEOUT = 5000;
+export const RELEASE_TIMEOUT = 5000;
 /** The ms between two attempts of a release. */
 const RELEASE_PAUSE = 100;
 /** The errors of a driver that will not connect again. */
@@ -176,23 +176,7 @@ export class Lock {
       throw reason;
     }
     this.end(new DOMException('the lock was released', 'AbortError'));
-    if (!(await this.freeWithRetries())) throw new LostError('the lock was lost before it was released');
-  }
-
-  /** Repeats the request until the server replies or the time is over. Returns whether the lock was still held. */
-  private async freeWithRetries(): Promise<boolean> {
-    const silent = () => new DOMException('the server did not confirm the release', 'TimeoutError');
-    const end = performance.now() + RELEASE_TIMEOUT;
-    for (let mayHaveRun = false; ; await pause(RELEASE_PAUSE)) {
-      try {
-        return (await within(this.free(), Math.max(1, end - performance.now()), silent)) === 'released' || mayHaveRun;
-      } catch (error) {
-        const unknown = error instanceof UnknownOutcomeError;
-        const closed = !unknown && CLOSED.test(String(error));
-        if (!isOutage(error) || closed || end - performance.now() < 2 * RELEASE_PAUSE) throw error;
-        mayHaveRun ||= unknown;
-      }
-    }
+    if (!(await freeWithRetries(this.free))) throw new LostError('the lock was lost before it was released');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -227,6 +211,22 @@ export class Lock {
   private end(reason: Error): void {
     clearTimeout(this.timer);
     if (!this.ended.signal.aborted) this.ended.abort(reason);
+  }
+}
+
+/** Repeats the request until the server replies or the time is over. Returns whether the lock was still held. */
+export async function freeWithRetries(free: () => Promise<'released' | 'taken' | 'absent'>): Promise<boolean> {
+  const silent = () => new DOMException('the server did not confirm the release', 'TimeoutError');
+  const end = performance.now() + RELEASE_TIMEOUT;
+  for (let mayHaveRun = false; ; await pause(RELEASE_PAUSE)) {
+    try {
+      return (await within(free(), Math.max(1, end - performance.now()), silent)) === 'released' || mayHaveRun;
+    } catch (error) {
+      const unknown = error instanceof UnknownOutcomeError;
+      const closed = !unknown && CLOSED.test(String(error));
+      if (!isOutage(error) || closed || end - performance.now() < 2 * RELEASE_PAUSE) throw error;
+      mayHaveRun ||= unknown;
+    }
   }
 }
 

@@ -1,66 +1,72 @@
--- Reservations on a token bucket: the estimate is taken at once, the difference settled later. A hold that is not
--- settled in time goes back to the bucket.
--- include: shared/args.lua shared/expiry.lua ratelimit/shared/token_bucket.lua
+-- Budgets: holds on a token bucket. The estimate is taken at once, the difference settled later. A hold that is not settled in time
+-- goes back to the bucket.
+-- include: shared/args.lua ratelimit/shared/holds.lua ratelimit/shared/token_bucket.lua
 
--- due_holds returns the ids of up to 100 holds that ran out and the tokens they give back.
-local function due_holds(holds, costs, now)
-  local ids = redis.call('ZRANGEBYSCORE', holds, '-inf', int(now), 'LIMIT', 0, 100)
-  local tokens = 0
-  if #ids > 0 then
-    local cost = redis.call('HMGET', costs, unpack(ids))
-    for i = 1, #ids do
-      tokens = tokens + (tonumber(cost[i]) or 0)
+local BUDGET_RETENTION = 600000 -- of a settled id: 10 minutes
+-- This field of costs has the moment by which every hold has expired and the bucket has refilled. A hold that is swept later gives
+-- nothing back: its tokens would come a second time, to a bucket that rl_token_bucket may have emptied since.
+local REFUNDS_END = '\0record\0'
+
+-- open_budget returns the holds, with the bucket's rule p, its last refill `at`, and its tokens once the due holds are back.
+local function open_budget(keys, id, p, now)
+  local tokens, at = bucket_state(keys[1], p, now)
+  local b = read_holds(keys, id, now, SWEEP)
+  local refunds_end = #b.due > 0 and tonumber(redis.call('HGET', b.costs, REFUNDS_END)) or math.huge
+  for _, hold in ipairs(b.due) do
+    if now <= refunds_end or hold.deadline > refunds_end then -- the second is a hold that 0.7.0 has added since
+      tokens = tokens + hold.amount
     end
   end
-  return ids, tokens
+  b.bucket, b.p, b.tokens, b.at = keys[1], p, math.min(p[1], tokens), at
+  return b
+end
+
+-- budget_full returns the moment (ms) the bucket is full.
+local function budget_full(b)
+  return bucket_until(b.p, b.tokens, b.at, b.p[1], b.now)
 end
 
 -- tokens_due returns the moment (ms) the bucket holds `need`, counting what the next 100 holds give back when they run out.
-local function tokens_due(holds, costs, p, tokens, at, need, now)
-  local due = bucket_until(p, tokens, at, need, now)
-  local next = redis.call('ZRANGEBYSCORE', holds, '(' .. int(now), '(' .. int(due), 'WITHSCORES', 'LIMIT', 0, 100)
+local function tokens_due(b, need)
+  local tokens = b.tokens
+  local due = bucket_until(b.p, tokens, b.at, need, b.now)
+  local next = redis.call('ZRANGEBYSCORE', b.holds, '(' .. int(b.now), '(' .. int(due), 'WITHSCORES', 'LIMIT', 0, 100)
   for i = 1, #next, 2 do
     local ends = tonumber(next[i + 1])
     if ends >= due then
       break
     end
-    tokens = tokens + (tonumber(redis.call('HGET', costs, next[i])) or 0)
-    due = math.min(due, math.max(ends, bucket_until(p, tokens, at, need, now)))
+    tokens = tokens + (tonumber(redis.call('HGET', b.costs, next[i])) or 0)
+    due = math.min(due, math.max(ends, bucket_until(b.p, tokens, b.at, need, b.now)))
   end
   return due
 end
 
-local function drop_holds(holds, costs, ids)
-  if #ids > 0 then
-    redis.call('ZREM', holds, unpack(ids))
-    redis.call('HDEL', costs, unpack(ids))
-  end
+-- last_score returns the highest score from min to max, or nil.
+local function last_score(key, min, max)
+  return tonumber(redis.call('ZREVRANGEBYSCORE', key, max, min, 'WITHSCORES', 'LIMIT', 0, 1)[2])
 end
 
--- keep_holds makes the holds live until `at_least` and until the bucket is full: only then is nothing left to give back.
--- One moment, set once: a key whose moment has passed is gone at once, and what is owed with it.
-local function keep_holds(keys, p, tokens, at, now, at_least)
-  local full = math.max(at_least, bucket_until(p, tokens, at, p[1], now))
-  outlive(keys[2], full)
-  outlive(keys[3], full)
+-- store_budget adds tokens to the bucket, which may go into debt, and makes the holds' keys live as long as their last entry matters.
+local function store_budget(b, tokens)
+  b.tokens = math.min(b.p[1], b.tokens + tokens)
+  bucket_store(b.bucket, b.p, b.tokens, b.at, b.now)
+  local expiry = (last_score(b.holds, int(RECORD_SCORE), '+inf') or RECORD_SCORE) - RECORD_SCORE
+  local deadline = last_score(b.holds, '-inf', '(' .. int(RECORD_SCORE))
+  if deadline then
+    local refunds_end = math.max(deadline, math.min(budget_full(b), b.now + 2 * MAX_MS))
+    redis.call('HSET', b.costs, REFUNDS_END, int(refunds_end))
+    expiry = math.max(expiry, refunds_end, deadline + EXPIRED_RETENTION)
+  else
+    redis.call('HDEL', b.costs, REFUNDS_END)
+  end
+  redis.call('PEXPIREAT', b.holds, int(expiry))
+  redis.call('PEXPIREAT', b.costs, int(expiry))
 end
 
--- settle_hold ends a hold at what was really used: {found, delta given back, remaining}.
-local function settle_hold(keys, id, actual, p, now)
-  local bucket, holds, costs = keys[1], keys[2], keys[3]
-  local tokens, at = bucket_state(bucket, p, now)
-  local due, back = due_holds(holds, costs, now)
-  local deadline = tonumber(redis.call('ZSCORE', holds, id) or 0)
-  local cost = tonumber(redis.call('HGET', costs, id))
-  tokens = math.min(p[1], tokens + back)
-  if deadline <= now or not cost then
-    return {0, 0, math.max(0, tokens)}
-  end
-  drop_holds(holds, costs, due)
-  redis.call('ZREM', holds, id)
-  redis.call('HDEL', costs, id)
-  tokens = math.min(p[1], tokens + cost - actual) -- may go into debt: what was used was used
-  bucket_store(bucket, p, tokens, at, now)
-  keep_holds(keys, p, tokens, at, now, now)
-  return {1, cost - actual, math.max(0, tokens)}
+-- reserve_tokens makes the hold of b.id, or extends it.
+local function reserve_tokens(b, cost, duration)
+  sweep_holds(b)
+  put_hold(b, cost, duration)
+  store_budget(b, b.state == 'held' and 0 or -cost)
 end

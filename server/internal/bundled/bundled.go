@@ -54,7 +54,7 @@ func isNamedZSet(key []byte) bool {
 		return true
 	case "wb":
 		return oneOf(part, ":dirty")
-	case "stock":
+	case "stock", "prepaid":
 		return oneOf(part, ":holds")
 	case "seen":
 		return len(part) == 0
@@ -72,6 +72,8 @@ func (r *Recognizer) isNamedHash(key []byte, h *engine.Hash) bool {
 		return len(part) == 0 && r.has(h, "seq")
 	case "stock":
 		return oneOf(part, ":qty")
+	case "prepaid":
+		return oneOf(part, ":costs") || len(part) == 0 && r.has(h, "balance")
 	case "id":
 		return r.has(h, "t", "s")
 	case "decay":

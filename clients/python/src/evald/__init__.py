@@ -3,12 +3,14 @@
 This package is for threads. evald.asyncio has the same classes for asyncio.
 """
 
+from evald.account import Account, Hold
+from evald.balance import Balance
 from evald.board import Board
 from evald.cache import Cache
 from evald.client import Evald
 from evald.election import Election
-from evald.errors import ConflictError, DeadError, LostError, TakenError
-from evald.functions import UnknownOutcomeError
+from evald.errors import ConflictError, DeadError, InsufficientError, LostError, TakenError
+from evald.functions import SettledError, UnknownOutcomeError
 from evald.limiter import Limiter
 from evald.lock import Lock
 from evald.mutex import Mutex
@@ -17,6 +19,7 @@ from evald.semaphore import Semaphore
 from evald.sessions import Sessions
 from evald.values import (
     GCRA,
+    BalanceState,
     DeadJob,
     Decision,
     Device,
@@ -29,16 +32,21 @@ from evald.values import (
     Row,
     Serializer,
     Session,
+    Settlement,
     SlidingCounter,
     SlidingLog,
     Standing,
     Submission,
     TokenBucket,
+    TopUp,
 )
 from evald.worker import Worker
 
 __all__ = [
     "GCRA",
+    "Account",
+    "Balance",
+    "BalanceState",
     "Board",
     "Cache",
     "ConflictError",
@@ -49,6 +57,8 @@ __all__ = [
     "Election",
     "Evald",
     "FixedWindow",
+    "Hold",
+    "InsufficientError",
     "Job",
     "Leader",
     "Limit",
@@ -64,12 +74,15 @@ __all__ = [
     "Serializer",
     "Session",
     "Sessions",
+    "SettledError",
+    "Settlement",
     "SlidingCounter",
     "SlidingLog",
     "Standing",
     "Submission",
     "TakenError",
     "TokenBucket",
+    "TopUp",
     "UnknownOutcomeError",
     "Worker",
 ]

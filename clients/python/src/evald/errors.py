@@ -7,6 +7,20 @@ class TakenError(Exception):
     """Somebody else holds it: a lock, or the place of a session."""
 
 
+class InsufficientError(TakenError):
+    """A budget or balance cannot cover a hold.
+
+    `retry_after` is the milliseconds until a budget covers it; infinite for a balance, or a hold above the capacity.
+    """
+
+    def __init__(self, available: int, retry_after: float) -> None:
+        super().__init__(available, retry_after)
+        self.available, self.retry_after = available, retry_after
+
+    def __str__(self) -> str:
+        return f"only {self.available} is available"
+
+
 class LostError(Exception):
     """It ran out, or was taken away: a lock's time passed before it could be renewed."""
 

@@ -28,6 +28,8 @@ _IDEMPOTENT: list[str] = [
     "rlock_extend",
     "rwlock_extend",
     "sem_refresh",
+    "balance_extend",
+    "rl_extend",
     "sess_count",
     "sess_get",
     "sess_list",
@@ -376,7 +378,7 @@ class CappedError(FunctionError):
 
 
 class ConflictError(FunctionError):
-    """The error CONFLICT of lb_create."""
+    """The error CONFLICT of balance_reserve, balance_settle, balance_top_up, lb_create."""
 
     code = "CONFLICT"
 
@@ -394,9 +396,15 @@ class NoboardError(FunctionError):
 
 
 class OverflowError_(FunctionError):
-    """The error OVERFLOW of seq_block."""
+    """The error OVERFLOW of balance_settle, balance_top_up, seq_block."""
 
     code = "OVERFLOW"
+
+
+class SettledError(FunctionError):
+    """The error SETTLED of balance_reserve."""
+
+    code = "SETTLED"
 
 
 class ToomanyError(FunctionError):
@@ -413,6 +421,9 @@ class UpgradeError(FunctionError):
 
 _DECLARED: dict[str, list[type[FunctionError]]] = {
     "rwlock_write": [UpgradeError],
+    "balance_reserve": [ConflictError, SettledError],
+    "balance_settle": [ConflictError, OverflowError_],
+    "balance_top_up": [ConflictError, OverflowError_],
     "lb_around": [NoboardError],
     "lb_beats": [NoboardError],
     "lb_by_score": [NoboardError],
@@ -1391,6 +1402,75 @@ class AsyncLock:
     async def sem_release(self, *, holders: str, weights: str | None = None, id: str) -> Literal["released", "lost"]:
         return _read_sem_release(await self._call("sem_release", [_text(holders), *_up_to(("weights", weights, None))], [_text(id)], False))
 
+def _read_balance_cancel(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
+
+
+def _read_balance_extend(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
+
+
+class BalanceGet(NamedTuple):
+    balance: int
+    """top-ups minus charges; negative: a debt"""
+    held: int
+    """the sum of its holds"""
+    available: int
+    """balance minus held"""
+    backlog: int
+    """expired holds that still count as held. If it is not 0, balance_reap makes more available"""
+
+
+def _read_balance_get(reply: Any) -> BalanceGet:
+    r = _Reader(reply)
+    return BalanceGet(r.integer(), r.integer(), r.integer(), r.integer())
+
+
+def _read_balance_reap(reply: Any) -> int:
+    r = _Reader(reply)
+    return r.integer()
+
+
+class BalanceReserve(NamedTuple):
+    held: bool
+    """false: too little is available, and nothing was written"""
+    available: int
+    """the balance minus its holds"""
+    backlog: int
+    """expired holds that still count as held. If it is not 0, balance_reap makes more available"""
+
+
+def _read_balance_reserve(reply: Any) -> BalanceReserve:
+    r = _Reader(reply)
+    return BalanceReserve(r.boolean(), r.integer(), r.integer())
+
+
+class BalanceSettle(NamedTuple):
+    outcome: Literal["charged", "late", "repeat", "unknown"]
+    """late: charged after expiry; repeat and unknown charge nothing"""
+    balance: int
+    """top-ups minus charges"""
+
+
+def _read_balance_settle(reply: Any) -> BalanceSettle:
+    r = _Reader(reply)
+    return BalanceSettle(r.word({"1": "charged", "2": "late", "0": "repeat", "-1": "unknown"}), r.integer())
+
+
+class BalanceTopUp(NamedTuple):
+    applied: bool
+    """false: a repeat, which added nothing"""
+    balance: int
+    """top-ups minus charges"""
+
+
+def _read_balance_top_up(reply: Any) -> BalanceTopUp:
+    r = _Reader(reply)
+    return BalanceTopUp(r.boolean(), r.integer())
+
+
 class RlAtMost(NamedTuple):
     granted: int
     """units"""
@@ -1441,6 +1521,11 @@ class RlConcurrency(NamedTuple):
 def _read_rl_concurrency(reply: Any) -> RlConcurrency:
     r = _Reader(reply)
     return RlConcurrency(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
+
+
+def _read_rl_extend(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
 
 
 class RlFixed(NamedTuple):
@@ -1590,16 +1675,18 @@ def _read_rl_reset(reply: Any) -> int:
 
 class RlSettle(NamedTuple):
     settled: bool
-    """false: the reservation was already settled, cancelled or expired, and nothing is charged"""
+    """false: this call charged nothing"""
     returned: int
     """tokens refunded; negative: extra tokens charged"""
     remaining: int
     """tokens in the bucket; 0 while it is in debt"""
+    outcome: Literal["charged", "late", "repeat", "unknown", "conflict"]
+    """late: charged after expiry; conflict: settled at another amount"""
 
 
 def _read_rl_settle(reply: Any) -> RlSettle:
     r = _Reader(reply)
-    return RlSettle(r.boolean(), r.integer(), r.integer())
+    return RlSettle(r.boolean(), r.integer(), r.integer(), r.word({"1": "charged", "2": "late", "0": "repeat", "-1": "unknown", "-2": "conflict"}))
 
 
 class RlSlidingCounter(NamedTuple):
@@ -1672,6 +1759,56 @@ class Ratelimit:
             _raise_declared(name, error)
             raise
 
+    def balance_cancel(self, *, account: str, holds: str, costs: str, id: str) -> bool:
+        """Cancel a hold on a prepaid balance, and charge nothing.
+
+        Returns false: it was already settled, cancelled or expired."""
+        return _read_balance_cancel(self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id)], False))
+
+    def balance_extend(self, *, account: str, holds: str, costs: str, id: str, hold: float | timedelta) -> bool:
+        """Extend a hold on a prepaid balance, unless it has ended.
+
+        Returns false: it was settled or cancelled, or has expired."""
+        return _read_balance_extend(self._call("balance_extend", [_text(account), _text(holds), _text(costs)], [_text(id), _text(_duration(hold, 1000))], False))
+
+    def balance_get(self, *, account: str, holds: str, costs: str) -> BalanceGet:
+        """Read a prepaid balance."""
+        return _read_balance_get(self._call("balance_get", [_text(account), _text(holds), _text(costs)], [], True))
+
+    def watch_balance_get(self, *, account: str, holds: str, costs: str) -> _Generator[BalanceGet, None, None]:
+        """Yields the reply of balance_get, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_balance_get, "balance_get", [_text(account), _text(holds), _text(costs)], [])
+
+    def balance_reap(self, *, account: str, holds: str, costs: str) -> int:
+        """Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.
+
+        Returns expired holds and old records that remain."""
+        return _read_balance_reap(self._call("balance_reap", [_text(account), _text(holds), _text(costs)], [], False))
+
+    def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta) -> BalanceReserve:
+        """Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.
+
+        Error CONFLICT: the id has a hold of another amount, which may have expired.
+
+        Error SETTLED: the id has been charged."""
+        return _read_balance_reserve(self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
+
+    def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, elapsed: float | timedelta | None = None) -> BalanceSettle:
+        """Charge the actual amount of a hold once, also if it has expired or the balance goes negative.
+
+        Error CONFLICT: the id was settled with another amount.
+
+        Error OVERFLOW: the debt would exceed 10^15."""
+        return _read_balance_settle(self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("elapsed", _duration(elapsed, 1000), None))], False))
+
+    def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
+        """Add a payment to a prepaid balance, once for each id.
+
+        Error CONFLICT: the id was used with another amount.
+
+        Error OVERFLOW: the balance would exceed 10^15."""
+        return _read_balance_top_up(self._call("balance_top_up", [_text(account)], [_text(id), _text(amount)], False))
+
     def rl_at_most(self, *, key: str, max_burst: int, count: int, period: float | timedelta, most: int) -> RlAtMost:
         """Consume as many units as a GCRA rate limit allows now, up to a maximum."""
         return _read_rl_at_most(self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
@@ -1683,6 +1820,12 @@ class Ratelimit:
     def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         """Limit concurrent requests. Each holds a slot until it calls sem_release or its lease expires."""
         return _read_rl_concurrency(self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
+
+    def rl_extend(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> bool:
+        """Extend a reservation made by rl_reserve, unless it has ended.
+
+        Returns false: it was settled or cancelled, or has expired."""
+        return _read_rl_extend(self._call("rl_extend", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
     def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
         """Limit calls with a fixed window. This is the cheapest algorithm, but allows up to twice the limit around a window boundary."""
@@ -1726,9 +1869,9 @@ class Ratelimit:
         Returns keys that existed and were deleted."""
         return _read_rl_reset(self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
-        """Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative."""
-        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, elapsed: float | timedelta | None = None) -> RlSettle:
+        """Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative."""
+        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("elapsed", _duration(elapsed, 1000), None))], False))
 
     def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         """Limit calls with a sliding window counter, which is approximate and uses constant memory."""
@@ -1756,6 +1899,30 @@ class AsyncRatelimit:
             _raise_declared(name, error)
             raise
 
+    async def balance_cancel(self, *, account: str, holds: str, costs: str, id: str) -> bool:
+        return _read_balance_cancel(await self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id)], False))
+
+    async def balance_extend(self, *, account: str, holds: str, costs: str, id: str, hold: float | timedelta) -> bool:
+        return _read_balance_extend(await self._call("balance_extend", [_text(account), _text(holds), _text(costs)], [_text(id), _text(_duration(hold, 1000))], False))
+
+    async def balance_get(self, *, account: str, holds: str, costs: str) -> BalanceGet:
+        return _read_balance_get(await self._call("balance_get", [_text(account), _text(holds), _text(costs)], [], True))
+
+    def watch_balance_get(self, *, account: str, holds: str, costs: str) -> _AsyncGenerator[BalanceGet, None]:
+        return _watch_async(self._redis, _read_balance_get, "balance_get", [_text(account), _text(holds), _text(costs)], [])
+
+    async def balance_reap(self, *, account: str, holds: str, costs: str) -> int:
+        return _read_balance_reap(await self._call("balance_reap", [_text(account), _text(holds), _text(costs)], [], False))
+
+    async def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta) -> BalanceReserve:
+        return _read_balance_reserve(await self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
+
+    async def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, elapsed: float | timedelta | None = None) -> BalanceSettle:
+        return _read_balance_settle(await self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("elapsed", _duration(elapsed, 1000), None))], False))
+
+    async def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
+        return _read_balance_top_up(await self._call("balance_top_up", [_text(account)], [_text(id), _text(amount)], False))
+
     async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: float | timedelta, most: int) -> RlAtMost:
         return _read_rl_at_most(await self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
@@ -1764,6 +1931,9 @@ class AsyncRatelimit:
 
     async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         return _read_rl_concurrency(await self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
+
+    async def rl_extend(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> bool:
+        return _read_rl_extend(await self._call("rl_extend", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
     async def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
         return _read_rl_fixed(await self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
@@ -1795,8 +1965,8 @@ class AsyncRatelimit:
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
         return _read_rl_reset(await self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
-        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, elapsed: float | timedelta | None = None) -> RlSettle:
+        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("elapsed", _duration(elapsed, 1000), None))], False))
 
     async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
@@ -5194,10 +5364,10 @@ redis.register_function{
 """,
     ),
     "ratelimit": (
-        ("rl_at_most", "rl_cancel", "rl_concurrency", "rl_fixed", "rl_gcra", "rl_leaky", "rl_multi", "rl_peek", "rl_penalty", "rl_refund", "rl_reserve", "rl_reset", "rl_settle", "rl_sliding_counter", "rl_sliding_log", "rl_token_bucket"),
+        ("balance_cancel", "balance_extend", "balance_get", "balance_reap", "balance_reserve", "balance_settle", "balance_top_up", "rl_at_most", "rl_cancel", "rl_concurrency", "rl_extend", "rl_fixed", "rl_gcra", "rl_leaky", "rl_multi", "rl_peek", "rl_penalty", "rl_refund", "rl_reserve", "rl_reset", "rl_settle", "rl_sliding_counter", "rl_sliding_log", "rl_token_bucket"),
         """#!lua name=ratelimit
 -- @library ratelimit
--- @purpose Rate limits by seven algorithms, several limits in one call, refunds, reservations, penalties.
+-- @purpose Rate limits by seven algorithms, several limits in one call, refunds, penalties, budgets, prepaid balances.
 -- @since 0.1.0
 
 
@@ -5256,6 +5426,179 @@ end
 -- int formats a whole number: tostring would turn 1e15 into \"1e+15\".
 local function int(n)
   return string.format('%.0f', n + 0)
+end
+
+-- Keys that must outlast memory pressure.
+
+-- protect keeps evald from evicting a key that this call has written. Redis has no such means.
+local function protect(key)
+  if key and redis.protect then
+    redis.protect(key)
+  end
+end
+
+-- Holds on a budget or a balance, and the records that make a settlement count once. The keys are a sorted set of deadlines and a
+-- hash of amounts.
+--
+-- A hold that expires or is settled leaves a record. A settlement is charged if it finds a hold or the record of an expired one, so
+-- that a repeat is never charged, however late it comes. Records share the keys of the holds, because callers of 0.7.0 pass no others.
+-- They have names, scores and values that the functions of 0.7.0 pass over.
+
+local RECORD = '\\0record\\0' -- with the id, a record's name. Its value is the state and the amount
+local RECORD_SCORE = 1000000000000000 -- plus the moment at which it is forgotten, a record's score
+local EXPIRED_RETENTION = 2592000000 -- 30 days
+local SWEEP = 100 -- expired holds, and old records, that a call removes in passing
+
+local settlement = {charged = 1, late = 2, repeated = 0, unknown = -1, conflict = -2}
+
+local function needs_hold_id(id)
+  return needs_text(id, 'id') or needs(string.sub(id, 1, #RECORD) ~= RECORD, 'id must not begin with \\\\0record\\\\0')
+end
+
+-- parse_elapsed reads the optional argument of a settlement, and returns an error reply if it is invalid.
+local function parse_elapsed(s)
+  local elapsed = s and whole(s, 0, MAX_MS)
+  return elapsed, needs(elapsed or not s, 'elapsed must be a whole number of milliseconds from 0 to 315360000000')
+end
+
+-- read_holds writes nothing, and fails on keys of another type. Its result has:
+--   due       up to limit expired holds, and that of id if it has expired; each {id, deadline, amount}
+--   state     of id: 'held', 'expired', 'settled', or nil if it is unknown
+--   amount    that id holds or held, or that it was charged
+--   deadline  of id's hold
+local function read_holds(keys, id, now, limit)
+  local h = {holds = keys[2], costs = keys[3], id = id, now = now, limit = limit, due = {}}
+  redis.call('HLEN', h.costs)
+  local expired, listed = redis.call('ZRANGEBYSCORE', h.holds, '-inf', int(now), 'WITHSCORES', 'LIMIT', 0, limit), false
+  for i = 1, #expired, 2 do
+    local amount = tonumber(redis.call('HGET', h.costs, expired[i])) or 0
+    h.due[#h.due + 1] = {id = expired[i], deadline = tonumber(expired[i + 1]), amount = amount}
+    listed = listed or expired[i] == id
+  end
+  if not id then
+    return h
+  end
+  local stored = redis.call('HMGET', h.costs, id, RECORD .. id)
+  h.amount = tonumber(stored[1])
+  h.deadline = h.amount and tonumber(redis.call('ZSCORE', h.holds, id))
+  if h.deadline and h.deadline > now then
+    h.state = 'held'
+  elseif h.deadline then
+    h.state = h.deadline + EXPIRED_RETENTION > now and 'expired' or nil
+    if not listed then
+      h.due[#h.due + 1] = {id = id, deadline = h.deadline, amount = h.amount}
+    end
+  elseif stored[2] and (tonumber(redis.call('ZSCORE', h.holds, RECORD .. id)) or 0) > RECORD_SCORE + now then
+    local state, amount = string.match(stored[2], '^(%a+) (%d+)$')
+    h.state, h.amount = state, tonumber(amount)
+  end
+  return h
+end
+
+local function put_entry(h, name, score, value)
+  redis.call('ZADD', h.holds, int(score), name)
+  redis.call('HSET', h.costs, name, value)
+end
+
+local function drop_entries(h, ...)
+  redis.call('ZREM', h.holds, ...)
+  redis.call('HDEL', h.costs, ...)
+end
+
+-- sweep_holds replaces the due holds by records, and removes old records. It must precede the other writes of a call.
+local function sweep_holds(h)
+  for _, hold in ipairs(h.due) do
+    drop_entries(h, hold.id)
+    put_entry(h, RECORD .. hold.id, RECORD_SCORE + hold.deadline + EXPIRED_RETENTION, 'expired ' .. int(hold.amount))
+  end
+  local old = redis.call('ZRANGEBYSCORE', h.holds, int(RECORD_SCORE), int(RECORD_SCORE + h.now), 'LIMIT', 0, h.limit)
+  if #old > 0 then
+    drop_entries(h, unpack(old))
+  end
+end
+
+-- put_hold makes or extends the hold of h.id. It never shortens one.
+local function put_hold(h, amount, duration)
+  local deadline = h.now + duration
+  if h.state == 'held' then
+    amount, deadline = h.amount, math.max(deadline, h.deadline)
+  elseif h.state then
+    drop_entries(h, RECORD .. h.id)
+  end
+  put_entry(h, h.id, deadline, int(amount))
+end
+
+-- end_hold removes the hold of h.id or its record, and returns the amount that it still held.
+local function end_hold(h)
+  drop_entries(h, h.id, RECORD .. h.id)
+  return h.state == 'held' and h.amount or 0
+end
+
+-- settle_hold is end_hold, but leaves the record of a settlement.
+local function settle_hold(h, actual, retention)
+  local held = end_hold(h)
+  put_entry(h, RECORD .. h.id, RECORD_SCORE + h.now + retention, 'settled ' .. int(actual))
+  return held
+end
+
+-- settlement_of decides a settlement: a positive outcome is to be charged. elapsed is the time since the caller's first attempt. While
+-- that is short, an attempt that succeeded still has its record, so an id without one has not been charged. Half the retention is
+-- the margin for clocks and requests in flight.
+local function settlement_of(h, actual, elapsed, retention)
+  if h.state == 'held' then
+    return settlement.charged
+  elseif h.state == 'settled' then
+    return h.amount == actual and settlement.repeated or settlement.conflict
+  elseif h.state == 'expired' or elapsed and elapsed < retention / 2 then
+    return settlement.late
+  end
+  return settlement.unknown
+end
+
+-- A prepaid balance: top-ups minus charges, with holds. The account's hash has the fields balance, held (the sum of the holds that
+-- are not swept) and topup:<id>. No key has a TTL, so that Redis's volatile policies leave them alone too.
+
+local MAX_AMOUNT = 1000000000000000 -- of an amount, a balance and a debt: every sum of them is exact in a double
+
+-- parse_amount takes only digits, because tonumber would round a small fraction away. It returns an error reply for anything else.
+local function parse_amount(s, min)
+  local amount = string.find(s, '^%d+$') and whole(s, min, MAX_AMOUNT)
+  if not amount then
+    return nil, needs(false, 'amount must be a whole number from ' .. min .. ' to 1000000000000000')
+  end
+  return amount
+end
+
+local function amount_conflict(verb, earlier, amount)
+  return redis.error_reply('CONFLICT the id was ' .. verb .. ' with ' .. int(earlier) .. ', not ' .. int(amount))
+end
+
+-- open_balance returns the holds, with the balance, and what is held once the due holds are swept.
+local function open_balance(keys, id, now, limit)
+  local stored = redis.call('HMGET', keys[1], 'balance', 'held')
+  local b = read_holds(keys, id, now, limit)
+  b.account, b.balance, b.held = keys[1], tonumber(stored[1]) or 0, tonumber(stored[2]) or 0
+  for _, hold in ipairs(b.due) do
+    b.held = b.held - hold.amount
+  end
+  return b
+end
+
+-- balance_backlog counts the expired holds beyond those that are due. It must precede the sweep.
+local function balance_backlog(b)
+  return #b.due < b.limit and 0 or redis.call('ZCOUNT', b.holds, '-inf', int(b.now)) - #b.due
+end
+
+-- reapable counts the expired holds and the old records.
+local function reapable(b)
+  return redis.call('ZCOUNT', b.holds, '-inf', int(b.now)) + redis.call('ZCOUNT', b.holds, int(RECORD_SCORE), int(RECORD_SCORE + b.now))
+end
+
+local function store_balance(b)
+  redis.call('HSET', b.account, 'balance', int(b.balance), 'held', int(b.held))
+  protect(b.account)
+  protect(b.holds)
+  protect(b.costs)
 end
 
 -- The reply all limits share: limited, limit, remaining, retry_after, reset_after (times in ms).
@@ -5437,21 +5780,6 @@ function gcra.refund(key, p, cost, _, now)
   store_meter(key, unit, tau, math.max(0, debt - cost * unit), other, -cost, now)
 end
 
--- Times to live of keys shared by several owners.
-
--- outlive makes key live at least until at (ms since 1970): one owner's short time never cuts another's.
-local function outlive(key, at)
-  if redis.call('PEXPIRETIME', key) < at then
-    redis.call('PEXPIREAT', key, int(at))
-  end
-end
-
--- ends_with tells whether a duration is about what is left of an earlier one. Its caller counts down to a fixed moment, such as
--- midnight, and has not changed an option.
-local function ends_with(duration, left)
-  return math.abs(duration - left) < math.min(duration / 100, 2000)
-end
-
 -- Token bucket: `refill` tokens every interval, up to the capacity. A bucket that is not stored is full.
 -- The note of the field refilled has the rule that wrote last. If another rule wrote before it, the note continues with that rule,
 -- its used tokens and its last refill, so that two rules that alternate each keep their count.
@@ -5547,79 +5875,91 @@ function token_bucket.refund(key, p, cost, _, now_us)
   bucket_store(key, p, math.min(p[1], tokens + cost), at, now)
 end
 
--- Reservations on a token bucket: the estimate is taken at once, the difference settled later. A hold that is not
--- settled in time goes back to the bucket.
+-- Budgets: holds on a token bucket. The estimate is taken at once, the difference settled later. A hold that is not settled in time
+-- goes back to the bucket.
 
--- due_holds returns the ids of up to 100 holds that ran out and the tokens they give back.
-local function due_holds(holds, costs, now)
-  local ids = redis.call('ZRANGEBYSCORE', holds, '-inf', int(now), 'LIMIT', 0, 100)
-  local tokens = 0
-  if #ids > 0 then
-    local cost = redis.call('HMGET', costs, unpack(ids))
-    for i = 1, #ids do
-      tokens = tokens + (tonumber(cost[i]) or 0)
+local BUDGET_RETENTION = 600000 -- of a settled id: 10 minutes
+-- This field of costs has the moment by which every hold has expired and the bucket has refilled. A hold that is swept later gives
+-- nothing back: its tokens would come a second time, to a bucket that rl_token_bucket may have emptied since.
+local REFUNDS_END = '\\0record\\0'
+
+-- open_budget returns the holds, with the bucket's rule p, its last refill `at`, and its tokens once the due holds are back.
+local function open_budget(keys, id, p, now)
+  local tokens, at = bucket_state(keys[1], p, now)
+  local b = read_holds(keys, id, now, SWEEP)
+  local refunds_end = #b.due > 0 and tonumber(redis.call('HGET', b.costs, REFUNDS_END)) or math.huge
+  for _, hold in ipairs(b.due) do
+    if now <= refunds_end or hold.deadline > refunds_end then -- the second is a hold that 0.7.0 has added since
+      tokens = tokens + hold.amount
     end
   end
-  return ids, tokens
+  b.bucket, b.p, b.tokens, b.at = keys[1], p, math.min(p[1], tokens), at
+  return b
+end
+
+-- budget_full returns the moment (ms) the bucket is full.
+local function budget_full(b)
+  return bucket_until(b.p, b.tokens, b.at, b.p[1], b.now)
 end
 
 -- tokens_due returns the moment (ms) the bucket holds `need`, counting what the next 100 holds give back when they run out.
-local function tokens_due(holds, costs, p, tokens, at, need, now)
-  local due = bucket_until(p, tokens, at, need, now)
-  local next = redis.call('ZRANGEBYSCORE', holds, '(' .. int(now), '(' .. int(due), 'WITHSCORES', 'LIMIT', 0, 100)
+local function tokens_due(b, need)
+  local tokens = b.tokens
+  local due = bucket_until(b.p, tokens, b.at, need, b.now)
+  local next = redis.call('ZRANGEBYSCORE', b.holds, '(' .. int(b.now), '(' .. int(due), 'WITHSCORES', 'LIMIT', 0, 100)
   for i = 1, #next, 2 do
     local ends = tonumber(next[i + 1])
     if ends >= due then
       break
     end
-    tokens = tokens + (tonumber(redis.call('HGET', costs, next[i])) or 0)
-    due = math.min(due, math.max(ends, bucket_until(p, tokens, at, need, now)))
+    tokens = tokens + (tonumber(redis.call('HGET', b.costs, next[i])) or 0)
+    due = math.min(due, math.max(ends, bucket_until(b.p, tokens, b.at, need, b.now)))
   end
   return due
 end
 
-local function drop_holds(holds, costs, ids)
-  if #ids > 0 then
-    redis.call('ZREM', holds, unpack(ids))
-    redis.call('HDEL', costs, unpack(ids))
+-- last_score returns the highest score from min to max, or nil.
+local function last_score(key, min, max)
+  return tonumber(redis.call('ZREVRANGEBYSCORE', key, max, min, 'WITHSCORES', 'LIMIT', 0, 1)[2])
+end
+
+-- store_budget adds tokens to the bucket, which may go into debt, and makes the holds' keys live as long as their last entry matters.
+local function store_budget(b, tokens)
+  b.tokens = math.min(b.p[1], b.tokens + tokens)
+  bucket_store(b.bucket, b.p, b.tokens, b.at, b.now)
+  local expiry = (last_score(b.holds, int(RECORD_SCORE), '+inf') or RECORD_SCORE) - RECORD_SCORE
+  local deadline = last_score(b.holds, '-inf', '(' .. int(RECORD_SCORE))
+  if deadline then
+    local refunds_end = math.max(deadline, math.min(budget_full(b), b.now + 2 * MAX_MS))
+    redis.call('HSET', b.costs, REFUNDS_END, int(refunds_end))
+    expiry = math.max(expiry, refunds_end, deadline + EXPIRED_RETENTION)
+  else
+    redis.call('HDEL', b.costs, REFUNDS_END)
+  end
+  redis.call('PEXPIREAT', b.holds, int(expiry))
+  redis.call('PEXPIREAT', b.costs, int(expiry))
+end
+
+-- reserve_tokens makes the hold of b.id, or extends it.
+local function reserve_tokens(b, cost, duration)
+  sweep_holds(b)
+  put_hold(b, cost, duration)
+  store_budget(b, b.state == 'held' and 0 or -cost)
+end
+
+-- Times to live of keys shared by several owners.
+
+-- outlive makes key live at least until at (ms since 1970): one owner's short time never cuts another's.
+local function outlive(key, at)
+  if redis.call('PEXPIRETIME', key) < at then
+    redis.call('PEXPIREAT', key, int(at))
   end
 end
 
--- keep_holds makes the holds live until `at_least` and until the bucket is full: only then is nothing left to give back.
--- One moment, set once: a key whose moment has passed is gone at once, and what is owed with it.
-local function keep_holds(keys, p, tokens, at, now, at_least)
-  local full = math.max(at_least, bucket_until(p, tokens, at, p[1], now))
-  outlive(keys[2], full)
-  outlive(keys[3], full)
-end
-
--- settle_hold ends a hold at what was really used: {found, delta given back, remaining}.
-local function settle_hold(keys, id, actual, p, now)
-  local bucket, holds, costs = keys[1], keys[2], keys[3]
-  local tokens, at = bucket_state(bucket, p, now)
-  local due, back = due_holds(holds, costs, now)
-  local deadline = tonumber(redis.call('ZSCORE', holds, id) or 0)
-  local cost = tonumber(redis.call('HGET', costs, id))
-  tokens = math.min(p[1], tokens + back)
-  if deadline <= now or not cost then
-    return {0, 0, math.max(0, tokens)}
-  end
-  drop_holds(holds, costs, due)
-  redis.call('ZREM', holds, id)
-  redis.call('HDEL', costs, id)
-  tokens = math.min(p[1], tokens + cost - actual) -- may go into debt: what was used was used
-  bucket_store(bucket, p, tokens, at, now)
-  keep_holds(keys, p, tokens, at, now, now)
-  return {1, cost - actual, math.max(0, tokens)}
-end
-
--- Keys that must outlast memory pressure.
-
--- protect keeps evald from evicting a key that this call has written. Redis has no such means.
-local function protect(key)
-  if key and redis.protect then
-    redis.protect(key)
-  end
+-- ends_with tells whether a duration is about what is left of an earlier one. Its caller counts down to a fixed moment, such as
+-- midnight, and has not changed an option.
+local function ends_with(duration, left)
+  return math.abs(duration - left) < math.min(duration / 100, 2000)
 end
 
 -- Permits with deadlines: a sorted set of holder to deadline and, when permits have weights, a hash of holder to weight
@@ -6035,6 +6375,263 @@ local function part(name, f)
   return f
 end
 
+-- @name balance_cancel
+-- @purpose Cancel a hold on a prepaid balance, and charge nothing.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg id (string) the hold's id, which may then be reserved again
+-- @reply cancelled (bool) false: it was already settled, cancelled or expired
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @since 0.8.0
+-- @example FCALL balance_cancel 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-1
+redis.register_function{
+  function_name = 'balance_cancel',
+  description = \"Cancel a hold on a prepaid balance, and charge nothing.\",
+  flags = {'allow-oom'},
+  callback = part('balance_cancel', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_cancel 3 account holds costs id') end
+
+local id = ARGV[1]
+local bad = needs_hold_id(id)
+if bad then return bad end
+
+local b = open_balance(KEYS, id, now_ms(), SWEEP)
+if b.state == 'held' or b.state == 'expired' then
+  sweep_holds(b)
+  b.held = b.held - end_hold(b)
+  store_balance(b)
+end
+return b.state == 'held' and 1 or 0
+end),
+}
+
+-- @name balance_extend
+-- @purpose Extend a hold on a prepaid balance, unless it has ended.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg id (string) the hold's id
+-- @arg hold (ms) time from now until it expires
+-- @reply held (bool) false: it was settled or cancelled, or has expired
+-- @change As in balance_reserve.
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @idempotent
+-- @since 0.8.0
+-- @example FCALL balance_extend 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-1 60000
+redis.register_function{
+  function_name = 'balance_extend',
+  description = \"Extend a hold on a prepaid balance, unless it has ended.\",
+  flags = {'allow-oom'},
+  callback = part('balance_extend', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_extend 3 account holds costs id hold') end
+
+local id, hold = ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local bad = needs_hold_id(id) or needs_ms(hold, 'hold')
+if bad then return bad end
+
+local b = open_balance(KEYS, id, now_ms(), SWEEP)
+if b.state ~= 'held' then
+  return 0
+end
+sweep_holds(b)
+put_hold(b, b.amount, hold)
+store_balance(b)
+return 1
+end),
+}
+
+-- @name balance_get
+-- @purpose Read a prepaid balance.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @reply balance (integer) top-ups minus charges; negative: a debt
+-- @reply held (count) the sum of its holds
+-- @reply available (integer) balance minus held
+-- @reply backlog (count) expired holds that still count as held. If it is not 0, balance_reap makes more available
+-- @complexity O(log N) with N holds and records
+-- @flags no-writes
+-- @since 0.8.0
+-- @example FCALL_RO balance_get 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs
+redis.register_function{
+  function_name = 'balance_get',
+  description = \"Read a prepaid balance.\",
+  flags = {'no-writes'},
+  callback = part('balance_get', function(KEYS, ARGV)
+if #KEYS ~= 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_get 3 account holds costs') end
+
+local b = open_balance(KEYS, nil, now_ms(), SWEEP)
+return {b.balance, b.held, b.balance - b.held, balance_backlog(b)}
+end),
+}
+
+-- @name balance_reap
+-- @purpose Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @reply left (count) expired holds and old records that remain
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @since 0.8.0
+-- @example FCALL balance_reap 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs
+redis.register_function{
+  function_name = 'balance_reap',
+  description = \"Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.\",
+  flags = {'allow-oom'},
+  callback = part('balance_reap', function(KEYS, ARGV)
+if #KEYS ~= 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_reap 3 account holds costs') end
+
+local b = open_balance(KEYS, nil, now_ms(), 500)
+if reapable(b) == 0 then
+  return 0
+end
+sweep_holds(b)
+store_balance(b)
+return reapable(b)
+end),
+}
+
+-- @name balance_reserve
+-- @purpose Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg id (string) the hold's id; a repeat holds nothing more, and extends the hold
+-- @arg amount (count) 1 to 10^15
+-- @arg hold (ms) time until the hold expires
+-- @reply held (bool) false: too little is available, and nothing was written
+-- @reply available (integer) the balance minus its holds
+-- @reply backlog (count) expired holds that still count as held. If it is not 0, balance_reap makes more available
+-- @error CONFLICT the id has a hold of another amount, which may have expired
+-- @error SETTLED the id has been charged
+-- @change An existing hold keeps its deadline if that is later.
+-- @complexity O(log N) with N holds and records
+-- @flags none
+-- @since 0.8.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_reserve 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-1 800 60000
+redis.register_function{
+  function_name = 'balance_reserve',
+  description = \"Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.\",
+  flags = {},
+  callback = part('balance_reserve', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_reserve 3 account holds costs id amount hold') end
+
+local id, hold = ARGV[1], whole(ARGV[3], 1, MAX_MS)
+local amount, bad = parse_amount(ARGV[2], 1)
+bad = bad or needs_hold_id(id) or needs_ms(hold, 'hold')
+if bad then return bad end
+
+local b = open_balance(KEYS, id, now_ms(), SWEEP)
+if b.state == 'settled' then
+  return redis.error_reply('SETTLED the id has been charged ' .. int(b.amount))
+elseif b.state and b.amount ~= amount then
+  return amount_conflict('reserved', b.amount, amount)
+end
+local backlog = balance_backlog(b)
+if b.state ~= 'held' then
+  if b.balance - b.held < amount then
+    return {0, b.balance - b.held, backlog}
+  end
+  b.held = b.held + amount
+end
+sweep_holds(b)
+put_hold(b, amount, hold)
+store_balance(b)
+return {1, b.balance - b.held, backlog}
+end),
+}
+
+-- @name balance_settle
+-- @purpose Charge the actual amount of a hold once, also if it has expired or the balance goes negative.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg id (string) the hold's id
+-- @arg amount (count) 0 to 10^15; it may exceed the hold
+-- @arg [retention=86400000] (ms) how long the settled id is known; at least a minute
+-- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under half the retention, an unknown id is charged too
+-- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) late: charged after expiry; repeat and unknown charge nothing
+-- @reply balance (integer) top-ups minus charges
+-- @error CONFLICT the id was settled with another amount
+-- @error OVERFLOW the debt would exceed 10^15
+-- @change A settled id keeps its retention. An expired hold is known for 30 days, and a cancelled one not at all.
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @since 0.8.0
+-- @example FCALL balance_settle 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-2 650
+redis.register_function{
+  function_name = 'balance_settle',
+  description = \"Charge the actual amount of a hold once, also if it has expired or the balance goes negative.\",
+  flags = {'allow-oom'},
+  callback = part('balance_settle', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention] [elapsed]') end
+
+local id, retention = ARGV[1], whole(ARGV[3] or 86400000, 60000, MAX_MS)
+local amount, bad = parse_amount(ARGV[2], 0)
+local elapsed, bad_elapsed = parse_elapsed(ARGV[4])
+bad = bad or bad_elapsed or needs_hold_id(id)
+  or needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
+if bad then return bad end
+
+local b = open_balance(KEYS, id, now_ms(), SWEEP)
+local outcome = settlement_of(b, amount, elapsed, retention)
+if outcome == settlement.conflict then
+  return amount_conflict('settled', b.amount, amount)
+elseif outcome <= 0 then
+  return {outcome, b.balance}
+elseif b.balance - amount < -MAX_AMOUNT then
+  return redis.error_reply('OVERFLOW the debt would exceed 1000000000000000')
+end
+sweep_holds(b)
+b.balance, b.held = b.balance - amount, b.held - settle_hold(b, amount, retention)
+store_balance(b)
+return {outcome, b.balance}
+end),
+}
+
+-- @name balance_top_up
+-- @purpose Add a payment to a prepaid balance, once for each id.
+-- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @arg id (string) the payment's id, which is never forgotten
+-- @arg amount (count) 1 to 10^15
+-- @reply applied (bool) false: a repeat, which added nothing
+-- @reply balance (integer) top-ups minus charges
+-- @error CONFLICT the id was used with another amount
+-- @error OVERFLOW the balance would exceed 10^15
+-- @complexity O(1)
+-- @flags none
+-- @since 0.8.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+redis.register_function{
+  function_name = 'balance_top_up',
+  description = \"Add a payment to a prepaid balance, once for each id.\",
+  flags = {},
+  callback = part('balance_top_up', function(KEYS, ARGV)
+if #KEYS ~= 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_top_up 1 account id amount') end
+
+local account, id = KEYS[1], ARGV[1]
+local amount, bad = parse_amount(ARGV[2], 1)
+bad = bad or needs_text(id, 'id')
+if bad then return bad end
+
+local stored = redis.call('HMGET', account, 'balance', 'topup:' .. id)
+local balance, earlier = tonumber(stored[1]) or 0, tonumber(stored[2])
+if earlier then
+  return earlier == amount and {0, balance} or amount_conflict('topped up', earlier, amount)
+elseif balance + amount > MAX_AMOUNT then
+  return redis.error_reply('OVERFLOW the balance would exceed 1000000000000000')
+end
+redis.call('HSET', account, 'balance', int(balance + amount), 'topup:' .. id, int(amount))
+protect(account)
+return {1, balance + amount}
+end),
+}
+
 -- @name rl_at_most
 -- @purpose Consume as many units as a GCRA rate limit allows now, up to a maximum.
 -- @key key (string) theoretical arrival time (us), as in rl_gcra
@@ -6077,8 +6674,8 @@ end),
 -- @name rl_cancel
 -- @purpose Cancel a reservation made by rl_reserve, and return its tokens to the bucket.
 -- @key bucket (hash) the bucket
--- @key holds (zset) reservation id to deadline
--- @key costs (hash) reservation id to tokens
+-- @key holds (zset) reservation id to deadline, and records of ended reservations
+-- @key costs (hash) reservation id to tokens, and those records
 -- @arg id (string) the reservation's id
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
@@ -6099,11 +6696,17 @@ redis.register_function{
 if #KEYS ~= 3 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_cancel 3 bucket holds costs id capacity refill interval') end
 
 local id, p = ARGV[1], nil
-local bad = needs_text(id, 'id')
+local bad = needs_hold_id(id)
 if not bad then p, bad = token_bucket.parse(ARGV[2], ARGV[3], ARGV[4]) end
 if bad then return bad end
 
-return settle_hold(KEYS, id, 0, p, now_ms())
+local b, returned = open_budget(KEYS, id, p, now_ms()), 0
+if b.state == 'held' or b.state == 'expired' then
+  sweep_holds(b)
+  returned = end_hold(b)
+  store_budget(b, returned)
+end
+return {b.state == 'held' and 1 or 0, returned, math.max(0, b.tokens)}
 end),
 }
 
@@ -6154,6 +6757,45 @@ if cost == 1 then
   if not mine then used = used + 1 end
 end
 return limit_reply(max, max - used, nil, reset)
+end),
+}
+
+-- @name rl_extend
+-- @purpose Extend a reservation made by rl_reserve, unless it has ended.
+-- @key bucket (hash) the bucket
+-- @key holds (zset) reservation id to deadline, and records of ended reservations
+-- @key costs (hash) reservation id to tokens, and those records
+-- @arg id (string) the reservation's id
+-- @arg capacity (count) tokens the full bucket holds
+-- @arg refill (count) tokens added every interval
+-- @arg interval (ms) time between refills
+-- @arg hold (ms) time from now until it expires
+-- @reply held (bool) false: it was settled or cancelled, or has expired
+-- @change As in rl_reserve.
+-- @complexity O(log N) with N holds
+-- @flags allow-oom
+-- @idempotent
+-- @since 0.8.0
+-- @example FCALL rl_reserve 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1500 100000 1000 600 60000
+-- @example FCALL rl_extend 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 100000 1000 600 60000
+redis.register_function{
+  function_name = 'rl_extend',
+  description = \"Extend a reservation made by rl_reserve, unless it has ended.\",
+  flags = {'allow-oom'},
+  callback = part('rl_extend', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_extend 3 bucket holds costs id capacity refill interval hold') end
+
+local id, hold, p = ARGV[1], whole(ARGV[5], 1, MAX_MS), nil
+local bad = needs_hold_id(id) or needs_ms(hold, 'hold')
+if not bad then p, bad = token_bucket.parse(ARGV[2], ARGV[3], ARGV[4]) end
+if bad then return bad end
+
+local b = open_budget(KEYS, id, p, now_ms())
+if b.state ~= 'held' then
+  return 0
+end
+reserve_tokens(b, b.amount, hold)
+return 1
 end),
 }
 
@@ -6480,9 +7122,9 @@ end),
 -- @name rl_reserve
 -- @purpose Reserve an estimated number of tokens from a token bucket, until rl_settle, rl_cancel or expiry.
 -- @key bucket (hash) the bucket, as in rl_token_bucket
--- @key holds (zset) reservation id to deadline
--- @key costs (hash) reservation id to tokens
--- @arg id (string) the reservation's id; a repeat reserves nothing more
+-- @key holds (zset) reservation id to deadline, and records of ended reservations
+-- @key costs (hash) reservation id to tokens, and those records
+-- @arg id (string) the reservation's id; a repeat reserves nothing more, and extends the hold. Once that has ended, the id reserves again
 -- @arg estimate (count) tokens to take; 0 only checks
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
@@ -6493,7 +7135,7 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call would be allowed; -1 = it was allowed, or never can be
 -- @reply reset_after (ms) until the limit is fully replenished
--- @change The bucket changes as in rl_token_bucket. Existing holds keep their tokens and deadlines.
+-- @change The bucket changes as in rl_token_bucket. An existing hold keeps its tokens, and its deadline if that is later.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
@@ -6505,35 +7147,18 @@ redis.register_function{
   callback = part('rl_reserve', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_reserve 3 bucket holds costs id estimate capacity refill interval hold') end
 
-local bucket, holds, costs, id, cost = KEYS[1], KEYS[2], KEYS[3], ARGV[1], whole(ARGV[2], 0, MAX_LIMIT)
-local hold, p = whole(ARGV[6], 1, MAX_MS), nil
-local bad = needs_text(id, 'id') or needs_cost(cost)
-  or needs_ms(hold, 'hold')
+local id, cost, hold, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), whole(ARGV[6], 1, MAX_MS), nil
+local bad = needs_hold_id(id) or needs_cost(cost) or needs_ms(hold, 'hold')
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 if bad then return bad end
 
-local now, capacity = now_ms(), p[1]
-local tokens, at = bucket_state(bucket, p, now)
-local due, back = due_holds(holds, costs, now)
-local deadline = tonumber(redis.call('ZSCORE', holds, id) or 0)
-redis.call('HLEN', costs) -- fails on a key of another type, before anything is written
-tokens = math.min(capacity, tokens + back)
-if deadline > now then
-  cost = 0
+local b, retry = open_budget(KEYS, id, p, now_ms()), nil
+if b.state ~= 'held' and b.tokens < cost then
+  retry = cost > p[1] and -1 or tokens_due(b, cost) - b.now
+elseif cost > 0 then
+  reserve_tokens(b, cost, hold)
 end
-if tokens < cost then
-  local retry = cost > capacity and -1 or tokens_due(holds, costs, p, tokens, at, cost, now) - now
-  return limit_reply(capacity, tokens, retry, bucket_until(p, tokens, at, capacity, now) - now)
-end
-if cost > 0 then
-  tokens = tokens - cost
-  drop_holds(holds, costs, due)
-  bucket_store(bucket, p, tokens, at, now)
-  redis.call('ZADD', holds, int(now + hold), id)
-  redis.call('HSET', costs, id, int(cost))
-  keep_holds(KEYS, p, tokens, at, now, now + hold)
-end
-return limit_reply(capacity, tokens, nil, bucket_until(p, tokens, at, capacity, now) - now)
+return limit_reply(p[1], b.tokens, retry, budget_full(b) - b.now)
 end),
 }
 
@@ -6559,38 +7184,48 @@ end),
 }
 
 -- @name rl_settle
--- @purpose Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.
+-- @purpose Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative.
 -- @key bucket (hash) the bucket
--- @key holds (zset) reservation id to deadline
--- @key costs (hash) reservation id to tokens
+-- @key holds (zset) reservation id to deadline, and records of ended reservations
+-- @key costs (hash) reservation id to tokens, and those records
 -- @arg id (string) the reservation's id
 -- @arg actual (count) tokens actually used
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @reply settled (bool) false: the reservation was already settled, cancelled or expired, and nothing is charged
+-- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under 5 minutes, an unknown id is charged too
+-- @reply settled (bool) false: this call charged nothing
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
 -- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
--- @change As in rl_reserve.
+-- @reply outcome (1=charged|2=late|0=repeat|-1=unknown|-2=conflict) late: charged after expiry; conflict: settled at another amount
+-- @change As in rl_reserve. A settled id is known for 10 minutes, an expired hold for 30 days, and a cancelled one not at all.
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_settle 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1200 100000 1000 600
 redis.register_function{
   function_name = 'rl_settle',
-  description = \"Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.\",
+  description = \"Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative.\",
   flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
+if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval [elapsed]') end
 
 local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil
-local bad = needs_text(id, 'id')
-  or needs(actual, 'actual must be a whole number from 0 to 1000000000')
+local elapsed, bad = parse_elapsed(ARGV[6])
+bad = bad or needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 bad = bad or needs(math.ceil((p[1] + actual) / p[2]) * p[3] <= MAX_MS, 'the debt would take more than ten years to fill')
 if bad then return bad end
 
-return settle_hold(KEYS, id, actual, p, now_ms())
+local b = open_budget(KEYS, id, p, now_ms())
+local outcome = settlement_of(b, actual, elapsed, BUDGET_RETENTION)
+if outcome <= 0 then
+  return {0, 0, math.max(0, b.tokens), outcome}
+end
+sweep_holds(b)
+local returned = settle_hold(b, actual, BUDGET_RETENTION) - actual
+store_budget(b, returned)
+return {1, returned, math.max(0, b.tokens), outcome}
 end),
 }
 

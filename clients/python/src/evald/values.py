@@ -74,6 +74,29 @@ class Decision(NamedTuple):
     """Milliseconds until nothing that was taken counts any more."""
 
 
+class Settlement(NamedTuple):
+    """The result of a charge. With each outcome the amount has been charged exactly once."""
+
+    outcome: Literal["charged", "late", "repeat"]
+    """late: the hold had ended. repeat: an earlier call has charged it, or an attempt whose reply was lost."""
+    remaining: int
+    """A budget's free tokens, or a balance, which includes what is on hold and may be negative."""
+
+
+class TopUp(NamedTuple):
+    applied: bool
+    """False: a repeat, which added nothing."""
+    balance: int
+
+
+class BalanceState(NamedTuple):
+    balance: int
+    """Top-ups minus charges; negative: a debt."""
+    held: int
+    available: int
+    """`balance` minus `held`."""
+
+
 Order = Literal["desc", "asc"]
 """Which score is best: the highest or the lowest."""
 Ranks = Literal["ordinal", "competition", "dense"]

@@ -1,5 +1,7 @@
 """The same as the package evald, for redis.asyncio."""
 
+from evald.asyncio.account import Account, Hold
+from evald.asyncio.balance import Balance
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
 from evald.asyncio.client import Evald
@@ -13,10 +15,13 @@ from evald.asyncio.sessions import Sessions
 from evald.asyncio.worker import Worker
 
 __all__ = [
+    "Account",
+    "Balance",
     "Board",
     "Cache",
     "Election",
     "Evald",
+    "Hold",
     "Limiter",
     "Lock",
     "Mutex",

@@ -15,6 +15,7 @@ from evald import functions
 from evald._log import Log, logger
 from evald.asyncio._library import compare, load_library, loaded_version
 from evald.asyncio._tasks import Flight, check, within
+from evald.asyncio.balance import Balance
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
 from evald.asyncio.election import Election
@@ -87,6 +88,13 @@ class Evald:
     def limiter(self, limit: Limit, *, name: str) -> Limiter:
         """A rate limiter. Raises ValueError if the limit is invalid."""
         return Limiter(self.functions.ratelimit, limit, name=name, log=self._log)
+
+    def balance(self, name: str, *, retention: Time = 24 * 3_600_000) -> Balance:
+        """A prepaid balance, which is 0 until its first top-up.
+
+        A settled id is known for `retention`, at least a minute. All users of a balance should agree on it.
+        """
+        return Balance(self.functions.ratelimit, name, retention)
 
     def board(
         self,

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING
 from evald._keys import namespace, tagged
 from evald._limits import describe, validate
 from evald._log import Log
+from evald.asyncio._budget import Budget
+from evald.asyncio.account import Account
 from evald.values import Decision, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
 
 if TYPE_CHECKING:
@@ -62,6 +64,16 @@ class Limiter:
         except Exception:  # a full Redis also refuses to load the library
             stored = Decision(True, units, units, 0, 0)
         return self._log.local_counts.take(key, stored, window, int(cost))
+
+    def budget(self, id: str) -> Account:
+        """The token bucket of an id as an account, for costs that are known only afterwards.
+
+        A settled hold is known for 10 minutes. To reserve its id again begins new work, which is charged too. Raises
+        TypeError for other algorithms.
+        """
+        if not isinstance(self._limit, TokenBucket):
+            raise TypeError("a budget needs a token bucket")
+        return Budget(self._functions, tagged(self._base, id), self._limit)
 
     async def reset(self, id: str) -> None:
         """Forgets what an id has used."""

@@ -1,0 +1,90 @@
+package client
+
+// This file has the hold that renews itself.
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Hold is an amount of an [Account] that is set aside for running work. It renews itself like a [Lock], and is safe for use by
+// many goroutines.
+type Hold struct {
+	account *Account
+	id      string
+	lease   *Lock
+
+	mu        sync.Mutex
+	used      int64       // the last amount passed to Settle, or else that of the hold
+	attempted time.Time   // when Settle was first called
+	settled   *Settlement // the server's confirmation
+	cancelled bool
+}
+
+// Context ends when the hold is settled, cancelled or lost. If it was lost, context.Cause returns ErrLost: other work may then
+// spend its amount. Stop, and settle what was used.
+func (h *Hold) Context() context.Context { return h.lease.ctx }
+
+// Settle charges the actual amount once, however long ago the hold was lost. It works when ctx has ended, retries for 5 s during an
+// outage, and can be repeated after an error. It returns ErrLost if the server may have forgotten an earlier attempt.
+func (h *Hold) Settle(ctx context.Context, amount int64) (Settlement, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.settle(ctx, amount)
+}
+
+func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err error) {
+	if h.settled != nil {
+		if amount != h.used {
+			return s, settledOtherwise(h.id)
+		}
+		return Settlement{SettleRepeat, h.settled.Remaining}, nil
+	}
+	h.lease.end(context.Canceled)
+	h.used = amount
+	if h.attempted.IsZero() {
+		h.attempted = time.Now()
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	err = freeWithRetries(ctx, func(ctx context.Context) (_ bool, err error) {
+		s, err = h.account.settle(ctx, h.id, amount, time.Since(h.attempted).Milliseconds())
+		return true, err
+	})
+	if err == nil {
+		h.settled = &s
+	}
+	return s, err
+}
+
+// Cancel ends the hold without a charge. It does nothing if the hold is lost or Settle has been called, so it can be deferred.
+// If it fails, the hold expires.
+func (h *Hold) Cancel(ctx context.Context) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.cancel(ctx)
+}
+
+func (h *Hold) cancel(ctx context.Context) error {
+	h.cancelled = true
+	if h.lease.ctx.Err() != nil { // the id may be another caller's by now
+		return nil
+	}
+	h.lease.end(context.Canceled)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+	_, err := h.account.Cancel(ctx, h.id)
+	return err
+}
+
+// finish ends the hold after its work, and completes a settlement that has failed.
+func (h *Hold) finish(ctx context.Context, succeeded bool) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.attempted.IsZero() && (h.cancelled || !succeeded) {
+		return h.cancel(ctx)
+	}
+	_, err := h.settle(ctx, h.used)
+	return err
+}

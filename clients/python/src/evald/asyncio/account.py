@@ -1,0 +1,183 @@
+"""What budgets and prepaid balances share: holds and their settlement."""
+
+from __future__ import annotations
+
+import time
+from abc import ABC, abstractmethod
+from types import TracebackType
+from typing import Literal
+
+from evald._lease import RELEASE_TIMEOUT
+from evald.asyncio._holding import Holding
+from evald.asyncio._locker import Attempt, Locker
+from evald.asyncio._release import release_with_retries
+from evald.asyncio._tasks import Flight, within
+from evald.asyncio.lock import Lock
+from evald.errors import ConflictError, LostError
+from evald.values import Settlement, Time, ms
+
+Outcome = Literal["charged", "late", "repeat", "unknown", "conflict"]
+
+
+def _settled_otherwise(id: str) -> ConflictError:
+    return ConflictError(f"CONFLICT the hold {id} was settled with another amount")
+
+
+def _settlement(id: str, outcome: Outcome, remaining: int) -> Settlement:
+    if outcome == "conflict":
+        raise _settled_otherwise(id)
+    if outcome == "unknown":
+        raise LostError(f"the hold {id} is unknown, so this call charged nothing")
+    return Settlement(outcome, remaining)
+
+
+class Account(ABC):
+    """What work is charged to: a limiter's budget or a prepaid balance.
+
+    A hold sets an estimate aside under an id, such as an order number, and a settlement charges the actual amount once.
+    Use `hold` for work in this process, and `reserve`, `settle` and `cancel` if another process ends the hold.
+    """
+
+    async def reserve(self, id: str, amount: int, *, ttl: Time = 10_000) -> int:
+        """Holds an amount for `ttl`, and returns what is still available. Raises InsufficientError.
+
+        A repeat holds nothing more, and extends the hold.
+        """
+        if amount < 1:
+            raise ValueError("the amount of a hold must be at least 1")
+        return await self._reserve(id, amount, ms(ttl))
+
+    async def settle(self, id: str, amount: int) -> Settlement:
+        """Charges the actual amount of a hold, which may exceed it.
+
+        Raises ConflictError if the id was settled with another amount. Raises LostError, and charges nothing, if the id
+        is unknown: its hold was cancelled or expired more than 30 days ago, or its settlement is forgotten.
+        """
+        return _settlement(id, *await self._settle(id, amount, None))
+
+    @abstractmethod
+    async def cancel(self, id: str) -> bool:
+        """Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone."""
+
+    def hold(self, id: str, amount: int, *, ttl: Time = 10_000) -> Holding[Hold]:
+        """As `reserve`, but the hold renews itself until it is settled or cancelled."""
+        return Holding(self._hold(id, amount, ms(ttl)))
+
+    async def _hold(self, id: str, amount: int, ttl: int) -> Hold:
+        async def acquire(_: str) -> Attempt:
+            await self.reserve(id, amount, ttl=ttl)
+            return Attempt(True, 0, 0)
+
+        async def release(_: str) -> bool:  # only ends the renewals: Hold settles or cancels
+            return True
+
+        lease = await Locker(id, ttl, acquire, lambda *_: self._extend(id, ttl), release, token=id).wait(None)
+        return Hold(self, id, amount, lease)
+
+    @abstractmethod
+    async def _reserve(self, id: str, amount: int, ttl: int) -> int: ...
+
+    @abstractmethod
+    async def _extend(self, id: str, ttl: int) -> bool: ...
+
+    @abstractmethod
+    async def _settle(self, id: str, amount: int, elapsed: int | None) -> tuple[Outcome, int]: ...
+
+
+class Hold:
+    """An amount that is set aside for running work. It renews itself, and reports its loss, like a lock.
+
+    The work settles it with the actual amount. If it does not, a `with` block charges the whole hold when it ends, and
+    cancels it when it raises. Work that ends although its hold was lost is charged, and gives no error.
+    """
+
+    def __init__(self, account: Account, id: str, amount: int, lease: Lock) -> None:
+        self._account, self._id, self._lease = account, id, lease
+        self._used = amount  # the last amount passed to settle, or else that of the hold
+        self._attempted: float | None = None  # when settle was first called
+        self._settled: Settlement | None = None
+        self._cancelled = False
+        self._flight = Flight()  # its calls go on if their caller is cancelled
+
+    @property
+    def held(self) -> bool:
+        return self._lease.held
+
+    def check(self) -> None:
+        """Raises LostError if the hold was lost. Other work may then spend it: stop, and settle what was used."""
+        if self._attempted is None and not self._cancelled:
+            self._lease.check()
+
+    async def settle(self, amount: int) -> Settlement:
+        """Charges the actual amount once, however long ago the hold was lost.
+
+        It retries for 5 s during an outage, and can be repeated after an error. Raises LostError if the server may have
+        forgotten an earlier attempt.
+        """
+        if self._settled:
+            if amount != self._used:
+                raise _settled_otherwise(self._id)
+            return self._settled._replace(outcome="repeat")
+        attempted = self._attempted = self._attempted or time.monotonic()
+        self._used = amount
+        return await self._flight.run(f"settle {amount}", lambda: self._charge(amount, attempted))
+
+    async def cancel(self) -> None:
+        """Ends the hold without a charge. If that fails, the hold expires.
+
+        It does nothing if the hold is lost or `settle` has been called.
+        """
+        if self._attempted is None and not self._cancelled:
+            self._cancelled = True
+            await self._flight.run("cancel", self._give_back)
+
+    async def __aenter__(self) -> Hold:
+        await self._lease.__aenter__()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        try:
+            await self._lease.__aexit__(kind, error, traceback)
+        except LostError:
+            if error is not None:
+                raise
+        finally:
+            await self._finish(error is None)
+
+    async def _finish(self, succeeded: bool) -> None:
+        """Ends the hold after its work, and completes a settlement that has failed."""
+        try:
+            if self._attempted is None and (self._cancelled or not succeeded):
+                await self.cancel()
+            else:
+                await self.settle(self._used)
+        except Exception:
+            if succeeded:  # otherwise the work's own error says more
+                raise
+
+    async def _stop_renewing(self) -> bool:
+        """Returns whether the hold has lasted until now, or until the renewals were stopped."""
+        try:
+            await self._lease.release()
+        except LostError:
+            return False
+        return True
+
+    async def _give_back(self) -> None:
+        if await self._stop_renewing():  # the id of a lost hold may be another caller's by now
+            await within(RELEASE_TIMEOUT, lambda: self._account.cancel(self._id))
+
+    async def _charge(self, amount: int, attempted: float) -> Settlement:
+        replies: list[tuple[Outcome, int]] = []
+
+        async def attempt() -> bool:
+            elapsed = int((time.monotonic() - attempted) * 1000)
+            replies.append(await self._account._settle(self._id, amount, elapsed))
+            return True
+
+        await self._stop_renewing()
+        await release_with_retries(attempt, overlap=False)
+        self._settled, self._used = _settlement(self._id, *replies[0]), amount
+        return self._settled

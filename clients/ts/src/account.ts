@@ -1,0 +1,158 @@
+/** What budgets and prepaid balances share: holds and their settlement. */
+import { ConflictError, LostError } from './errors.js';
+import { freeWithRetries, Locker, RELEASE_TIMEOUT, within, type Lock } from './lock.js';
+
+const DEFAULT_TTL = 10_000;
+
+export interface HoldOptions {
+  /** How long the hold stays unless it is renewed, in ms: 10,000. */
+  ttl?: number;
+}
+
+/** The result of a charge. With each outcome the amount has been charged exactly once. */
+export interface Settlement {
+  /** `late`: the hold had ended. `repeat`: an earlier call has charged it, or an attempt whose reply was lost. */
+  outcome: 'charged' | 'late' | 'repeat';
+  /** A budget's free tokens, or a balance, which includes what is on hold and may be negative. */
+  remaining: number;
+}
+
+interface SettleReply {
+  outcome: Settlement['outcome'] | 'unknown' | 'conflict';
+  remaining: number;
+}
+
+/** The calls of one kind of account. */
+export interface AccountCalls {
+  /** Returns what is still available, or throws InsufficientError. */
+  reserve(id: string, amount: number, ttl: number): Promise<number>;
+  extend(id: string, ttl: number): Promise<boolean>;
+  settle(id: string, amount: number, optional?: { elapsed: number }): Promise<SettleReply>;
+  cancel(id: string): Promise<boolean>;
+}
+
+const settledOtherwise = (id: string) => new ConflictError(`CONFLICT the hold ${id} was settled with another amount`);
+
+function settlement(id: string, { outcome, remaining }: SettleReply): Settlement {
+  if (outcome === 'conflict') throw settledOtherwise(id);
+  if (outcome === 'unknown') throw new LostError(`the hold ${id} is unknown, so this call charged nothing`);
+  return { outcome, remaining };
+}
+
+/**
+ * What work is charged to: a limiter's budget or a prepaid balance. A hold sets an estimate aside under an id, such as an order
+ * number, and a settlement charges the actual amount once. Use `run` or `hold` for work in this process, and `reserve`, `settle` and
+ * `cancel` if another process ends the hold.
+ */
+export class Account {
+  /** @internal */
+  constructor(private readonly calls: AccountCalls) {}
+
+  /** Holds an amount, and returns what is still available. Throws InsufficientError. A repeat holds nothing more, and extends the hold. */
+  async reserve(id: string, amount: number, { ttl = DEFAULT_TTL }: HoldOptions = {}): Promise<number> {
+    if (!(amount >= 1)) throw new RangeError('the amount of a hold must be at least 1');
+    return this.calls.reserve(id, amount, ttl);
+  }
+
+  /**
+   * Charges the actual amount of a hold, which may exceed it. Throws ConflictError if the id was settled with another amount. Throws
+   * LostError, and charges nothing, if the id is unknown: its hold was cancelled or expired more than 30 days ago, or its settlement is
+   * forgotten.
+   */
+  async settle(id: string, amount: number): Promise<Settlement> {
+    return settlement(id, await this.calls.settle(id, amount));
+  }
+
+  /** Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone. */
+  async cancel(id: string): Promise<boolean> {
+    return this.calls.cancel(id);
+  }
+
+  /** As `reserve`, but the hold renews itself until it is settled or cancelled. */
+  async hold(id: string, amount: number, { ttl = DEFAULT_TTL }: HoldOptions = {}): Promise<Hold> {
+    const lease = await new Locker(id, ttl, {
+      acquire: () => this.reserve(id, amount, { ttl }).then(() => ({ held: true, fence: 0, retry: 0 })),
+      extend: () => this.calls.extend(id, ttl),
+      release: () => Promise.resolve(true), // only ends the renewals: Hold settles or cancels
+    }).acquire();
+    return new Hold(this.calls, id, amount, lease);
+  }
+
+  /**
+   * Runs work under a hold, which the work settles with the actual amount. If it does not, the whole hold is charged when the work
+   * returns, and cancelled when it throws. Work that returns although its hold was lost is charged, and gives no error.
+   */
+  async run<T>(id: string, amount: number, work: (hold: Hold) => Promise<T> | T, options?: HoldOptions): Promise<T> {
+    const hold = await this.hold(id, amount, options);
+    let result: T;
+    try {
+      result = await work(hold);
+    } catch (error) {
+      await hold.finish(false).catch(() => {}); // the work's own error says more
+      throw error;
+    }
+    await hold.finish(true);
+    return result;
+  }
+}
+
+/** An amount that is set aside for running work. It renews itself like a lock. */
+export class Hold {
+  /** When `settle` was first called. */
+  private attempted: number | undefined;
+  private settled: Settlement | undefined;
+  private cancelled = false;
+
+  /** @internal `used` is the last amount passed to `settle`, or else that of the hold. */
+  constructor(
+    private readonly calls: AccountCalls,
+    private readonly id: string,
+    private used: number,
+    private readonly lease: Lock,
+  ) {}
+
+  /** Ends when the hold is settled, cancelled or lost. If it was lost, its reason is a LostError: stop, and settle what was used. */
+  get signal(): AbortSignal {
+    return this.lease.signal;
+  }
+
+  /**
+   * Charges the actual amount once, however long ago the hold was lost. It retries for 5 s during an outage, and can be repeated after
+   * an error. Throws LostError if the server may have forgotten an earlier attempt.
+   */
+  async settle(amount: number): Promise<Settlement> {
+    if (this.settled) {
+      if (amount !== this.used) throw settledOtherwise(this.id);
+      return { ...this.settled, outcome: 'repeat' };
+    }
+    const attempted = (this.attempted ??= performance.now());
+    this.used = amount;
+    await this.stopRenewing();
+    let reply!: SettleReply;
+    await freeWithRetries(async () => {
+      reply = await this.calls.settle(this.id, amount, { elapsed: Math.floor(performance.now() - attempted) });
+      return 'released';
+    });
+    const settled = settlement(this.id, reply);
+    [this.settled, this.used] = [settled, amount];
+    return settled;
+  }
+
+  /** Ends the hold without a charge. It does nothing if the hold is lost or `settle` has been called. If it fails, the hold expires. */
+  async cancel(): Promise<void> {
+    this.cancelled = true;
+    if (this.signal.aborted) return; // the id may be another caller's by now
+    await this.stopRenewing();
+    await within(this.calls.cancel(this.id), RELEASE_TIMEOUT, () => new DOMException('the server did not reply in time', 'TimeoutError'));
+  }
+
+  /** @internal Ends the hold after its work, and completes a settlement that has failed. */
+  async finish(succeeded: boolean): Promise<void> {
+    if (this.attempted === undefined && (this.cancelled || !succeeded)) await this.cancel();
+    else await this.settle(this.used);
+  }
+
+  private async stopRenewing(): Promise<void> {
+    await this.lease.release().catch(() => {}); // a lost hold is settled too
+  }
+}

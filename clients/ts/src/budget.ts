@@ -1,0 +1,22 @@
+import type { AccountCalls } from './account.js';
+import { InsufficientError } from './errors.js';
+import type { Ratelimit } from './functions.js';
+
+/** The calls of the holds on a token bucket. */
+export function budgetCalls(
+  functions: Ratelimit,
+  bucket: string,
+  { capacity, refill, interval }: { capacity: number; refill: number; interval: number },
+): AccountCalls {
+  const budget = { bucket, holds: `${bucket}:holds`, costs: `${bucket}:costs`, capacity, refill, interval };
+  return {
+    async reserve(id, estimate, hold) {
+      const { limited, remaining, retryAfter } = await functions.rlReserve({ ...budget, id, estimate, hold });
+      if (limited) throw new InsufficientError(remaining, retryAfter < 0 ? Infinity : retryAfter);
+      return remaining;
+    },
+    extend: (id, hold) => functions.rlExtend({ ...budget, id, hold }),
+    settle: (id, actual, optional) => functions.rlSettle({ ...budget, id, actual, ...optional }),
+    cancel: async (id) => (await functions.rlCancel({ ...budget, id })).cancelled,
+  };
+}
