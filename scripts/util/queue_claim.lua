@@ -19,4 +19,11 @@
 -- @example FCALL queue_claim 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 -- include: util/shared/queue.lua
 
-return claim(open_queue(KEYS), ARGV, now_ms())
+local jobs, bad = claim(open_queue(KEYS), ARGV)
+if bad then return bad end
+
+local reply = {}
+for i, job in ipairs(jobs) do
+  reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = job.id, job.payload, job.try
+end
+return reply

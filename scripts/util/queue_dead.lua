@@ -28,6 +28,6 @@ for i = 1, #rows, 2 do
   local id, at = rows[i], #reply
   local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
   local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
-  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, tonumber(rows[i + 1])
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, math.floor(rows[i + 1])
 end
 return reply

@@ -32,8 +32,9 @@ if not holds(q, id, try) then
 end
 local job = tries(q, id)
 job.most = job.most + interrupted -- the tries count on, so the interrupted worker cannot end the next one
-redis.call('ZCARD', job.made >= job.most and q.dead or delay > 0 and q.delayed or q.ready)
+check_waiting(q)
+redis.call('ZCARD', q.dead)
 if interrupted == 1 then
   redis.call('HSET', q.body, 'm:' .. id, int(job.most))
 end
-return {1, retry(q, id, job, delay, now_ms())}
+return {1, retry(q, job, delay, now_ms())}

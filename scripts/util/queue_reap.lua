@@ -9,7 +9,7 @@
 -- @arg n (count) most to handle in this call, 1 to 100
 -- @reply requeued (count) how many were put back
 -- @reply dead (count) how many have no tries left
--- @complexity O(n log N) with N jobs
+-- @complexity O(n log N) with N jobs, plus up to 1000 leases that expired in the same millisecond
 -- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_reap 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 100

@@ -20,15 +20,10 @@ local n, more = whole(ARGV[1], 1, 100), whole(ARGV[2], 1, 1000)
 local bad = needs(n, 'n must be a whole number from 1 to 100') or needs(more, 'tries must be a whole number from 1 to 1000')
 if bad then return bad end
 
-local q, jobs = open_queue(KEYS), {}
+local q, now = open_queue(KEYS), now_ms()
 local ids = redis.call('ZRANGE', q.dead, 0, int(n - 1))
-if #ids > 0 then
-  redis.call('ZCARD', q.ready)
-end
+check_waiting(q)
 for i = 1, #ids do
-  jobs[i] = tries(q, ids[i])
-end
-for i = 1, #ids do
-  revive(q, ids[i], jobs[i], more)
+  revive(q, tries(q, ids[i]), more, now)
 end
 return #ids

@@ -24,6 +24,6 @@ local q = open_queue(KEYS)
 if not redis.call('ZSCORE', q.dead, id) or redis.call('HEXISTS', q.body, 'p:' .. id) == 0 then
   return 0
 end
-redis.call('ZCARD', q.ready)
-revive(q, id, tries(q, id), more)
+check_waiting(q)
+revive(q, tries(q, id), more, now_ms())
 return 1

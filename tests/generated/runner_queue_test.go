@@ -15,6 +15,7 @@ func queueOperations() map[string]operation {
 		ID, Payload string
 		Hex         string
 		Offset      int
+		Priority    int
 		Delay       millis
 		Lease       int64
 		ReplaceDead bool
@@ -25,7 +26,7 @@ func queueOperations() map[string]operation {
 		}),
 		// A job has two tries, and a lease lasts a second.
 		"queue.add": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
-			o := client.JobOptions{Delay: c.Delay.duration(), MaxTries: 2, ReplaceDead: c.ReplaceDead}
+			o := client.JobOptions{Delay: c.Delay.duration(), Priority: c.Priority, MaxTries: 2, ReplaceDead: c.ReplaceDead}
 			binary, _ := hex.DecodeString(c.Hex)
 			added, err := q.Add(ctx, c.ID, cmp.Or(c.Payload, string(binary), "payload"), o)
 			if errors.Is(err, client.ErrDead) {

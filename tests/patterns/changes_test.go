@@ -166,8 +166,13 @@ func TestStalledTriesAreForgotten(t *testing.T) {
 
 // release loads the libraries of 0.2.0 beside today's, and returns a function that calls them.
 func (c *caller) release() func(name string, keys []string, args ...any) any {
-	for _, library := range []string{"ratelimit", "leaderboard", "util", "session", "cache"} {
-		source, err := exec.Command("gzip", "-dc", "testdata/0.2.0/"+library+".lua.gz").Output() // from evald scripts show
+	return c.releaseOf("0.2.0", "ratelimit", "leaderboard", "util", "session", "cache")
+}
+
+// releaseOf does so for some libraries of any release in testdata.
+func (c *caller) releaseOf(version string, libraries ...string) func(name string, keys []string, args ...any) any {
+	for _, library := range libraries {
+		source, err := exec.Command("gzip", "-dc", "testdata/"+version+"/"+library+".lua.gz").Output() // from evald scripts show
 		if err != nil {
 			c.t.Fatal(err)
 		}

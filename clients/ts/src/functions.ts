@@ -4373,7 +4373,7 @@ export class Util {
   }
 
   /**
-   * Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
+   * Lease up to n jobs, by priority and then in the order in which they fell due, including jobs whose lease has expired.
    */
   async queueLease(o: {
     /** jobs to run, no TTL */
@@ -11400,49 +11400,207 @@ local function note_of(value)
   return note
 end
 
+-- A stream on which clients wait with XREAD. It keeps only its last entry.
+
+local WAKE_MS = 60000 -- TTL of the stream
+
+-- wake_readers unblocks those clients. They also check at intervals, so a failure here must not fail the call.
+local function wake_readers(stream, message)
+  if type(redis.pcall('XADD', stream, 'MAXLEN', 1, '*', 'wake', message)) == 'string' then
+    redis.pcall('PEXPIRE', stream, WAKE_MS)
+  end
+end
+
+-- A min-heap of strings in the fields of a hash: "name" is its size, and "name:1" to "name:size" are its entries. An empty heap has no
+-- fields. Each entry has four children, which one command reads.
+
+-- open_heap returns a heap with its size and its least entry, top. That is false if the heap is empty.
+local function open_heap(key, name)
+  local b = redis.call('HMGET', key, name, name .. ':1')
+  return {key = key, name = name, prefix = name .. ':', size = tonumber(b[1]) or 0, top = b[2]}
+end
+
+local function heap_push(heap, entry)
+  heap.size = heap.size + 1
+  local at, writes = heap.size, {heap.name, int(heap.size)}
+  while at > 1 do
+    local up = math.floor((at + 2) / 4)
+    local parent = up == 1 and heap.top or redis.call('HGET', heap.key, heap.prefix .. up)
+    if parent < entry then break end
+    writes[#writes + 1] = heap.prefix .. at
+    writes[#writes + 1] = parent
+    at = up
+  end
+  redis.call('HSET', heap.key, heap.prefix .. at, entry, unpack(writes))
+  if at == 1 then heap.top = entry end
+end
+
+-- heap_pop removes the least entry.
+local function heap_pop(heap)
+  local prefix, size = heap.prefix, heap.size - 1
+  heap.size, heap.top = size, false
+  if size == 0 then
+    redis.call('HDEL', heap.key, heap.name, prefix .. 1)
+    return
+  end
+  local last = prefix .. (size + 1)
+  local entry, at, writes = redis.call('HGET', heap.key, last), 1, {heap.name, int(size)}
+  redis.call('HDEL', heap.key, last)
+  while 4 * at - 2 <= size do
+    local first, least, down = 4 * at - 2, entry, nil
+    local children = redis.call('HMGET', heap.key, prefix .. first, prefix .. (first + 1), prefix .. (first + 2), prefix .. (first + 3))
+    for i = 1, 4 do
+      if children[i] and children[i] < least then least, down = children[i], first + i - 1 end
+    end
+    if not down then break end
+    writes[#writes + 1] = prefix .. at
+    writes[#writes + 1] = least
+    heap.top, at = heap.top or least, down
+  end
+  redis.call('HSET', heap.key, prefix .. at, entry, unpack(writes))
+  heap.top = heap.top or entry
+end
+
+-- The order in which a queue's jobs run: by priority, then by the millisecond in which they fall due, then as they were added.
+--
+-- The sorted set delayed orders jobs only by that millisecond. So each priority also has a timer in body: the heap "h:priority", with an
+-- entry for each delayed job that sorts by millisecond and sequence number. Within a priority, all ready jobs precede all delayed ones.
+--
+-- A timer is only an index, because the scripts of 0.7.0 change delayed without it. A job without an entry runs all the same, and an
+-- entry without a job is skipped.
+
+local MAX_PRIO = 255
+local LEASE_STEPS = 100 -- timer entries that each of the two passes of a lease takes; at least as many as the jobs that it can lease
+local ADD_STEPS = 4 -- those that a call takes when it enqueues, so that timers also shrink if only the scripts of 0.7.0 lease
+
+local function timer_name(prio)
+  return 'h:' .. prio
+end
+
+local function timer_of(q, prio)
+  q.timers = q.timers or {}
+  q.timers[prio] = q.timers[prio] or open_heap(q.body, timer_name(prio))
+  return q.timers[prio]
+end
+
+local function timer_entry(due, seq, id)
+  return string.format('%014.0f%014.0f', due, seq) .. id
+end
+
+local function entry_due(entry)
+  return tonumber(string.sub(entry, 1, 14))
+end
+
+local function entry_id(entry)
+  return string.sub(entry, 29)
+end
+
+local function prio_of(q, id)
+  return tonumber(redis.call('HGET', q.body, 'r:' .. id)) or 0
+end
+
+-- make_ready puts a job last among the ready ones of its priority (0 comes first).
+local function make_ready(q, id, prio)
+  local seq = redis.call('HINCRBY', q.body, 'seq', 1)
+  redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  protect(q.ready)
+  if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
+    wake_readers(q.wake, 1)
+  end
+end
+
+-- advance makes a timer's jobs ready that are due by a moment, and takes at most so many steps. It returns the steps that are left, and
+-- whether it has finished.
+local function advance(q, timer, moment, steps)
+  while timer.top and entry_due(timer.top) <= moment do
+    if steps == 0 then return 0, false end
+    local id, due = entry_id(timer.top), entry_due(timer.top)
+    heap_pop(timer)
+    if tonumber(redis.call('ZSCORE', q.delayed, id)) == due then
+      redis.call('ZREM', q.delayed, id)
+      make_ready(q, id, prio_of(q, id))
+    end
+    steps = steps - 1
+  end
+  return steps, true
+end
+
+-- enqueue lets a job run after delay, behind all jobs of its priority that are due by then.
+local function enqueue(q, id, prio, delay, now)
+  local timer = timer_of(q, prio)
+  local steps, finished = advance(q, timer, now, q.steps or ADD_STEPS)
+  q.steps = steps
+  if delay == 0 and finished then
+    return make_ready(q, id, prio)
+  end
+  heap_push(timer, timer_entry(now + delay, redis.call('HINCRBY', q.body, 'seq', 1), id))
+  redis.call('ZADD', q.delayed, int(now + delay), id)
+  protect(q.delayed)
+  -- Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
+  if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
+    wake_readers(q.wake, 1)
+  end
+end
+
+-- promote_oldest makes the jobs ready that have been due for longest. due has ids and their moments. It returns whether it took them all.
+local function promote_oldest(q, due, n)
+  local steps, finished = LEASE_STEPS, true
+  for i = 1, #due, 2 do
+    local id, prio = due[i], prio_of(q, due[i])
+    steps, finished = advance(q, timer_of(q, prio), tonumber(due[i + 1]), steps)
+    -- Entries without a job can use up the steps. The lease must still find its n jobs.
+    if not finished and redis.call('ZCARD', q.ready) >= n then return false end
+    if redis.call('ZREM', q.delayed, id) == 1 then
+      make_ready(q, id, prio)
+    end
+  end
+  return true
+end
+
+-- promote_urgent makes the most urgent due jobs ready.
+local function promote_urgent(q, now)
+  local names, steps = {}, LEASE_STEPS
+  for prio = 0, MAX_PRIO do names[prio + 1] = timer_name(prio) end
+  local sizes = redis.call('HMGET', q.body, unpack(names))
+  for prio = 0, MAX_PRIO do
+    if sizes[prio + 1] and steps > 0 then
+      steps = advance(q, timer_of(q, prio), now, steps)
+    end
+  end
+end
+
+-- promote makes due jobs ready, among them all that belong to the next n to run.
+local function promote(q, n, now)
+  local due = redis.call('ZRANGEBYSCORE', q.delayed, '-inf', int(now), 'WITHSCORES', 'LIMIT', 0, MAX_BATCH)
+  if #due == 0 then return end
+  redis.call('ZCARD', q.ready)
+  if not promote_oldest(q, due, n) or #due == 2 * MAX_BATCH then
+    promote_urgent(q, now)
+  end
+end
+
 -- A queue of five keys: ready (job to priority and sequence), delayed (job to the moment it is due), leased (job to the
 -- end of its lease), body (a hash: "p:id" payload, "t:id" tries made, "m:id" most tries, "r:id" priority, "seq"), dead
--- (job to the moment it failed for good). A job is in exactly one of the four sorted sets.
+-- (job to the moment it failed for good; a fraction orders those of one millisecond). A job is in exactly one of the four sorted sets.
 --
--- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
+-- The note of "r:id" has the tries that the job began with and, once it is leased, a try and its lease number. "lease" is
 -- the last lease number. "s:id" is the last try of an id whose lease ran out, with that moment and its place in the ring "z:place".
 -- "cap" is the most dead jobs to keep, if the user has set that.
 
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
-local WAKE_MS = 60000 -- TTL of the stream that wakes workers
+local DEATH_STEP = 1 / 2048 -- the least fraction of a millisecond that a score holds until the year 2109
 
 local function open_queue(keys)
   return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5], wake = keys[6]}
 end
 
--- A function reads every key that it may write to before it writes: reading fails on a key of another type.
-
--- wake unblocks the workers that wait in XREAD. They also check the queue at intervals, so a failure here must not fail the call.
-local function wake(q)
-  if q.wake and type(redis.pcall('XADD', q.wake, 'MAXLEN', 1, '*', 'wake', 1)) == 'string' then
-    redis.pcall('PEXPIRE', q.wake, WAKE_MS)
-  end
-end
-
--- enqueue puts a job last among those of its priority (0 comes first).
-local function enqueue(q, id, prio)
-  local seq = redis.call('HINCRBY', q.body, 'seq', 1)
-  redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
-  protect(q.ready)
-  if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
-    wake(q)
-  end
-end
-
--- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
-local function schedule(q, id, due)
-  redis.call('ZADD', q.delayed, int(due), id)
-  protect(q.delayed)
-  if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
-    wake(q)
-  end
+-- A function reads every key that it may write to before it writes: reading fails on a key of another type. check_waiting reads
+-- those of enqueue.
+local function check_waiting(q)
+  redis.call('ZCARD', q.ready)
+  redis.call('ZCARD', q.delayed)
 end
 
 -- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
@@ -11464,27 +11622,31 @@ local function trim_dead(q, cap, n)
   return over
 end
 
--- tries reads a job's tries made, most tries and priority, and the queue's cap on dead jobs.
+-- tries reads a job's tries made, most tries and priority, the number of its last lease, and the queue's cap on dead jobs.
 local function tries(q, id)
   local b = redis.call('HMGET', q.body, 't:' .. id, 'm:' .. id, 'r:' .. id, 'cap')
-  return {made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0, cap = b[4] and tonumber(b[4])}
+  return {id = id, made = tonumber(b[1]) or 0, most = tonumber(b[2]) or 0, prio = tonumber(b[3]) or 0, lease = note_of(b[3])[3] or 0,
+    cap = b[4] and tonumber(b[4])}
+end
+
+-- bury puts a job last among the dead ones. It ignores those that are over a second ahead, as after the clock was set back.
+local function bury(q, id, now)
+  local last = redis.call('ZREVRANGEBYSCORE', q.dead, int(now + 1000), int(now), 'WITHSCORES', 'LIMIT', 0, 1)[2]
+  redis.call('ZADD', q.dead, string.format('%.17g', last and last + DEATH_STEP or now), id)
+  protect(q.dead)
 end
 
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
-local function retry(q, id, job, delay, now)
-  redis.call('ZREM', q.leased, id)
+local function retry(q, job, delay, now)
+  redis.call('ZREM', q.leased, job.id)
   if job.most == 0 then -- body was deleted: there is nothing to inspect or to run again
     return 1
   elseif job.made >= job.most then
-    redis.call('ZADD', q.dead, int(now), id)
-    protect(q.dead)
+    bury(q, job.id, now)
     if job.cap then trim_dead(q, job.cap, 1) end
     return 1
-  elseif delay > 0 then
-    schedule(q, id, now + delay)
-  else
-    enqueue(q, id, job.prio)
   end
+  enqueue(q, job.id, job.prio, delay, now)
   return 0
 end
 
@@ -11510,34 +11672,50 @@ local function stalled(q, id, try, now)
   redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
 end
 
+-- expired returns the jobs of the first n expired leases, or more. Leases that end in one millisecond are in the order of their numbers.
+local function expired(q, n, now)
+  local rows, jobs = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'WITHSCORES', 'LIMIT', 0, int(n)), {}
+  if #rows == 0 then return jobs end
+  if #rows == 2 * n and n < MAX_BATCH then -- the last millisecond may have more
+    rows = redis.call('ZRANGEBYSCORE', q.leased, '-inf', rows[#rows], 'WITHSCORES', 'LIMIT', 0, MAX_BATCH)
+  end
+  for i = 1, #rows / 2 do
+    jobs[i] = tries(q, rows[2 * i - 1])
+    jobs[i].ended, jobs[i].rank = tonumber(rows[2 * i]), i
+  end
+  table.sort(jobs, function(a, b)
+    if a.ended == b.ended and a.lease ~= b.lease then return a.lease < b.lease end
+    return a.rank < b.rank
+  end)
+  return jobs
+end
+
 -- reap ends up to n expired leases. It returns how many jobs were requeued, and how many are dead.
 local function reap(q, n, now)
-  local lost, jobs, dead = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}, 0
-  if #lost > 0 then
-    redis.call('ZCARD', q.ready)
+  local jobs, dead = expired(q, n, now), 0
+  n = math.min(n, #jobs)
+  if n > 0 then
+    check_waiting(q)
     redis.call('ZCARD', q.dead)
   end
-  for i = 1, #lost do
-    jobs[i] = tries(q, lost[i])
+  for i = 1, n do
+    stalled(q, jobs[i].id, jobs[i].made, now)
+    dead = dead + retry(q, jobs[i], 0, now)
   end
-  for i = 1, #lost do
-    stalled(q, lost[i], jobs[i].made, now)
-    dead = dead + retry(q, lost[i], jobs[i], 0, now)
-  end
-  return #lost - dead, dead
+  return n - dead, dead
 end
 
 -- revive requeues a dead job with more tries. The tries count on, so the worker of an old one cannot end a new one.
-local function revive(q, id, job, more)
-  redis.call('ZREM', q.dead, id)
-  redis.call('HSET', q.body, 'm:' .. id, int(job.made + more))
-  enqueue(q, id, job.prio)
+local function revive(q, job, more, now)
+  redis.call('ZREM', q.dead, job.id)
+  redis.call('HSET', q.body, 'm:' .. job.id, int(job.made + more))
+  enqueue(q, job.id, job.prio, 0, now)
 end
 
 -- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
 -- a dead job has it, or an error.
 local function push(keys, args, replace_dead)
-  local id, delay, prio = args[1], whole(args[2], 0, MAX_MS), whole(args[3], 0, 255)
+  local id, delay, prio = args[1], whole(args[2], 0, MAX_MS), whole(args[3], 0, MAX_PRIO)
   local most, payload = whole(args[4], 1, 1000), args[5]
   local bad = needs_text(id, 'id')
     or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
@@ -11546,9 +11724,13 @@ local function push(keys, args, replace_dead)
   if bad then return bad end
 
   local q = open_queue(keys)
-  redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
-  local known = redis.call('HMGET', q.body, 't:' .. id, 's:' .. id)
-  local last = known[2]
+  prio = math.abs(prio) -- "-0" must name the timer of 0
+  local known = redis.call('HMGET', q.body, 't:' .. id, 's:' .. id, timer_name(prio))
+  local last, timed = known[2], delay > 0 or known[3] -- without a timer, a job that is due at once needs no clock
+  redis.call('ZCARD', q.ready)
+  if timed then
+    redis.call('ZCARD', q.delayed)
+  end
   if known[1] then
     if not redis.call('ZSCORE', q.dead, id) then return 0 end
     if not replace_dead then return -1 end
@@ -11556,62 +11738,69 @@ local function push(keys, args, replace_dead)
     forget(q, id)
     last = redis.call('HGET', q.body, 's:' .. id)
   end
-  local now = (last or delay > 0) and now_ms()
+  local now = (last or timed) and now_ms()
   local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
   protect(q.body)
-  if delay > 0 then
-    schedule(q, id, now + delay)
+  if timed then
+    enqueue(q, id, prio, delay, now)
   else
-    enqueue(q, id, prio)
+    make_ready(q, id, prio)
   end
   return 1
 end
 
--- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
--- With redeliver, it first ends expired leases.
-local function claim(q, args, now, redeliver)
-  local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
-  local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
-  if bad then return bad end
-
-  local due = redis.call('ZRANGEBYSCORE', q.delayed, '-inf', int(now), 'LIMIT', 0, 100)
-  redis.call('ZCARD', q.leased)
-  redis.call('HLEN', q.body)
-  if #due > 0 then
-    redis.call('ZCARD', q.ready)
-  end
-  if redeliver then
-    reap(q, 100, now)
-  end
-  for i = 1, #due do
-    redis.call('ZREM', q.delayed, due[i])
-    enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
-  end
-  local reply, dropped = {}, 0
+-- lease_ready leases the first n ready jobs until a moment. Each has its id, payload, try, lease number, and the tries that
+-- it began with.
+local function lease_ready(q, n, ends, last_number)
+  local jobs, dropped = {}, 0
   repeat
-    local jobs, before = redis.call('ZRANGE', q.ready, 0, int(n - #reply / 3 - 1)), dropped
-    for i = 1, #jobs do
-      local id, at = jobs[i], #reply
-      local payload = redis.call('HGET', q.body, 'p:' .. id)
+    local ids, before = redis.call('ZRANGE', q.ready, 0, int(n - #jobs - 1)), dropped
+    for i = 1, #ids do
+      local id = ids[i]
+      local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
       redis.call('ZREM', q.ready, id)
-      if payload then
-        redis.call('ZADD', q.leased, int(now + lease), id)
-        reply[at + 1], reply[at + 2], reply[at + 3] = id, payload, redis.call('HINCRBY', q.body, 't:' .. id, 1)
+      if b[1] then
+        local job = {id = id, payload = b[1], try = (tonumber(b[2]) or 0) + 1, number = last_number + #jobs + 1,
+          began = note_of(b[3])[1] or 0}
+        redis.call('ZADD', q.leased, int(ends), id)
+        redis.call('HSET', q.body, 't:' .. id, int(job.try), 'r:' .. id, with_note(tonumber(b[3]) or 0, job.began, job.try, job.number),
+          'lease', int(job.number))
+        jobs[#jobs + 1] = job
       else -- body was deleted
         dropped = dropped + 1
       end
     end
   until dropped == before or dropped >= MAX_DROPPED
-  if #reply > 0 then
+  if #jobs > 0 then
     protect(q.leased)
     protect(q.body)
   end
   if dropped > 0 then
     redis.log(redis.LOG_WARNING, 'dropped ' .. int(dropped) .. ' jobs without a payload: ' .. q.body .. ' was evicted or deleted')
   end
-  return reply
+  return jobs
+end
+
+-- claim leases jobs by the arguments n lease. It returns them as lease_ready does, or nil and an error. With redeliver, it first ends
+-- expired leases.
+local function claim(q, args, redeliver)
+  local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
+  local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
+  if bad then return nil, bad end
+
+  local micros = now_us()
+  local now = math.floor(micros / 1000)
+  -- The clock keeps the lease numbers apart from tries, and from those of a queue that was deleted or restored.
+  local last_number = math.max(micros, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
+  if redeliver then
+    reap(q, MAX_BATCH, now)
+  else
+    redis.call('ZCARD', q.leased)
+  end
+  promote(q, n, now)
+  return lease_ready(q, n, now + lease, last_number)
 end
 
 -- Stock with reservations: a counter of free units, and holds that give their units back when they run out. The holds
@@ -12344,7 +12533,14 @@ redis.register_function{
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
 
-return claim(open_queue(KEYS), ARGV, now_ms())
+local jobs, bad = claim(open_queue(KEYS), ARGV)
+if bad then return bad end
+
+local reply = {}
+for i, job in ipairs(jobs) do
+  reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = job.id, job.payload, job.try
+end
+return reply
 end),
 }
 
@@ -12382,7 +12578,7 @@ for i = 1, #rows, 2 do
   local id, at = rows[i], #reply
   local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
   local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
-  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, tonumber(rows[i + 1])
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, math.floor(rows[i + 1])
 end
 return reply
 end),
@@ -12460,7 +12656,7 @@ end),
 }
 
 -- @name queue_lease
--- @purpose Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
+-- @purpose Lease up to n jobs, by priority and then in the order in which they fell due, including jobs whose lease has expired.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -12473,29 +12669,23 @@ end),
 -- @reply jobs[].try (count) which try this is, from 1
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
--- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
+-- @complexity O(n log N) with N jobs, plus up to 1000 due jobs and 1000 expired leases
 -- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 10 30000
 redis.register_function{
   function_name = 'queue_lease',
-  description = "Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.",
+  description = "Lease up to n jobs, by priority and then in the order in which they fell due, including jobs whose lease has expired.",
   flags = {'allow-oom'},
   callback = part('queue_lease', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
 
-local q, now = open_queue(KEYS), now_us()
-local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
-if not jobs[1] then return jobs end
-for i = 1, #jobs, 3 do
-  local id, try = jobs[i], jobs[i + 2]
-  local prio, last = unpack(redis.call('HMGET', q.body, 'r:' .. id, 'lease'))
-  local began = note_of(prio)[1] or 0
-  -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
-  local number = math.max(now, tonumber(last) or 0) + 1
-  redis.call('HSET', q.body, 'r:' .. id, with_note(tonumber(prio) or 0, began, try, number), 'lease', int(number))
-  local n = #reply
-  reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = id, jobs[i + 1], try - began, number
+local jobs, bad = claim(open_queue(KEYS), ARGV, true)
+if bad then return bad end
+
+local reply = {}
+for i, job in ipairs(jobs) do
+  reply[4 * i - 3], reply[4 * i - 2], reply[4 * i - 1], reply[4 * i] = job.id, job.payload, job.try - job.began, job.number
 end
 return reply
 end),
@@ -12539,11 +12729,12 @@ if not holds(q, id, try) then
 end
 local job = tries(q, id)
 job.most = job.most + interrupted -- the tries count on, so the interrupted worker cannot end the next one
-redis.call('ZCARD', job.made >= job.most and q.dead or delay > 0 and q.delayed or q.ready)
+check_waiting(q)
+redis.call('ZCARD', q.dead)
 if interrupted == 1 then
   redis.call('HSET', q.body, 'm:' .. id, int(job.most))
 end
-return {1, retry(q, id, job, delay, now_ms())}
+return {1, retry(q, job, delay, now_ms())}
 end),
 }
 
@@ -12588,7 +12779,7 @@ end),
 -- @arg n (count) most to handle in this call, 1 to 100
 -- @reply requeued (count) how many were put back
 -- @reply dead (count) how many have no tries left
--- @complexity O(n log N) with N jobs
+-- @complexity O(n log N) with N jobs, plus up to 1000 leases that expired in the same millisecond
 -- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_reap 5 q:{mail}:ready q:{mail}:delayed q:{mail}:leased q:{mail}:body q:{mail}:dead 100
@@ -12634,16 +12825,11 @@ local n, more = whole(ARGV[1], 1, 100), whole(ARGV[2], 1, 1000)
 local bad = needs(n, 'n must be a whole number from 1 to 100') or needs(more, 'tries must be a whole number from 1 to 1000')
 if bad then return bad end
 
-local q, jobs = open_queue(KEYS), {}
+local q, now = open_queue(KEYS), now_ms()
 local ids = redis.call('ZRANGE', q.dead, 0, int(n - 1))
-if #ids > 0 then
-  redis.call('ZCARD', q.ready)
-end
+check_waiting(q)
 for i = 1, #ids do
-  jobs[i] = tries(q, ids[i])
-end
-for i = 1, #ids do
-  revive(q, ids[i], jobs[i], more)
+  revive(q, tries(q, ids[i]), more, now)
 end
 return #ids
 end),
@@ -12679,8 +12865,8 @@ local q = open_queue(KEYS)
 if not redis.call('ZSCORE', q.dead, id) or redis.call('HEXISTS', q.body, 'p:' .. id) == 0 then
   return 0
 end
-redis.call('ZCARD', q.ready)
-revive(q, id, tries(q, id), more)
+check_waiting(q)
+revive(q, tries(q, id), more, now_ms())
 return 1
 end),
 }

@@ -16,11 +16,11 @@ def hex_of(job: Any) -> str:
 
 
 async def add(
-    queue: Any, id: str, payload: str = "payload", hex: str = "", delay: int = 0, replaceDead: bool = False
+    queue: Any, id: str, payload: str = "payload", hex: str = "", replaceDead: bool = False, **options: int
 ) -> str:
     try:
         data = bytes.fromhex(hex) or payload
-        added = await done(queue.add(id, data, delay=delay, max_tries=2, replace_dead=replaceDead))
+        added = await done(queue.add(id, data, max_tries=2, replace_dead=replaceDead, **options))
     except DeadError:
         return "dead"
     return "added" if added else "duplicate"
