@@ -147,7 +147,7 @@ func (c *Cache[T]) call(ctx context.Context, g *guard, n int, name string, keys 
 // get asks the server until there is a value or the lease to load one.
 func (c *Cache[T]) get(ctx context.Context, f *flight, load func(ctx context.Context) (T, error)) (T, outcome) {
 	var zero T
-	var woken <-chan struct{}
+	var w *listener
 	key, owner := f.key, randomToken()
 	keys, args := []string{c.key(key)}, []any{owner, ms(c.o.Lease), max(1, c.o.Sample), ms(c.o.Stale)}
 	if c.o.Group != "" && c.o.Sample > 0 {
@@ -191,16 +191,15 @@ func (c *Cache[T]) get(ctx context.Context, f *flight, load func(ctx context.Con
 		if lease {
 			return c.fill(ctx, key, owner, load, func() { f.release(nil) })
 		}
-		if woken == nil {
-			stop := make(chan struct{})
-			defer close(stop)
-			woken = c.c.listen(ctx, c.channel(key), stop)
+		if w == nil {
+			w = c.c.newListener(c.channel(key), "")
+			defer w.close()
 		}
 		select {
 		case <-ctx.Done():
 			return zero, outcome{err: ctx.Err()}
 		case <-time.After(max(time.Millisecond, min(wait, 20*time.Millisecond+mathrand.N(30*time.Millisecond)))):
-		case <-woken:
+		case <-w.listen(ctx):
 		}
 	}
 }

@@ -102,12 +102,14 @@ type Client struct {
 	watchdog *watchdog
 	capacity capacity
 	local    *localCounts
+	wakeups  *wakeups
 }
 
 // New returns a client over rdb. The caller closes rdb.
 func New(rdb redis.UniversalClient, opts Options) *Client {
 	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), versions: new(sync.Map), watchdog: new(watchdog),
 		local: new(localCounts)}
+	c.wakeups = &wakeups{channels: map[string]*subscription{}}
 	c.writes.Observer = c.watchdog
 	return c
 }

@@ -53,16 +53,12 @@ func (l *Latch) Left(ctx context.Context) (int64, error) {
 // Wait waits until the latch is open. It returns ErrNotFound if there is no such latch or if it has
 // expired, and otherwise ctx's error.
 func (l *Latch) Wait(ctx context.Context) error {
-	var woken <-chan struct{}
+	w := l.c.newListener(l.channel, "")
+	defer w.close()
 	for {
 		left, err := l.Left(ctx)
 		if err != nil || left == 0 {
 			return err
-		}
-		if woken == nil {
-			stop := make(chan struct{})
-			defer close(stop)
-			woken = l.c.listen(ctx, l.channel, stop)
 		}
 		// The message may be missed, so waiters ask as well, at random moments.
 		timer := time.NewTimer(50*time.Millisecond + time.Duration(mathrand.Int64N(int64(200*time.Millisecond))))
@@ -71,7 +67,7 @@ func (l *Latch) Wait(ctx context.Context) error {
 			timer.Stop()
 			return fmt.Errorf("wait for %d more: %w", left, context.Cause(ctx))
 		case <-timer.C:
-		case <-woken:
+		case <-w.listen(ctx):
 			timer.Stop()
 		}
 	}

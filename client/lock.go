@@ -179,7 +179,16 @@ type attempt func(ctx context.Context) (*Lock, time.Duration, error)
 
 // wait tries until it succeeds or ctx ends. If wake is set, a message on that channel starts the next try, too.
 func (c *Client) wait(ctx context.Context, o LockOptions, wake string, try attempt) (*Lock, error) {
-	var woken <-chan struct{}
+	var w *listener
+	if wake != "" {
+		w = c.newListener(wake, "")
+	}
+	return w.acquire(ctx, o, try)
+}
+
+// acquire tries until it succeeds or ctx ends, and then closes the listener. A nil listener only polls.
+func (w *listener) acquire(ctx context.Context, o LockOptions, try attempt) (*Lock, error) {
+	defer w.close()
 	for refused := false; ; refused = true {
 		l, left, err := try(ctx)
 		if refused && err != nil && ctx.Err() != nil {
@@ -187,11 +196,6 @@ func (c *Client) wait(ctx context.Context, o LockOptions, wake string, try attem
 		}
 		if err == nil || !errors.Is(err, ErrTaken) {
 			return l, err
-		}
-		if woken == nil && wake != "" {
-			stop := make(chan struct{})
-			defer close(stop)
-			woken = c.listen(ctx, wake, stop)
 		}
 		pause := o.MinWait + time.Duration(mathrand.Int64N(int64(o.MaxWait-o.MinWait)+1))
 		if left > 0 {
@@ -203,35 +207,10 @@ func (c *Client) wait(ctx context.Context, o LockOptions, wake string, try attem
 			timer.Stop()
 			return nil, fmt.Errorf("%w: %w", ErrTaken, context.Cause(ctx))
 		case <-timer.C:
-		case <-woken:
+		case <-w.listen(ctx):
 			timer.Stop()
 		}
 	}
-}
-
-// listen signals when something is published on a shard channel, until stop is closed.
-func (c *Client) listen(ctx context.Context, channel string, stop <-chan struct{}) <-chan struct{} {
-	out := make(chan struct{}, 1)
-	go func() {
-		sub := c.rdb.SSubscribe(ctx, c.Key(channel))
-		defer sub.Close()
-		in := sub.Channel()
-		for {
-			select {
-			case <-stop:
-				return
-			case _, ok := <-in:
-				if !ok {
-					return
-				}
-				select {
-				case out <- struct{}{}:
-				default:
-				}
-			}
-		}
-	}()
-	return out
 }
 
 // giveBack frees a lock that may be held although the reply to its acquisition did not arrive.

@@ -21,40 +21,23 @@
 
 local lock, queue, alive, seq, id = KEYS[1], KEYS[2], KEYS[3], KEYS[4], ARGV[1]
 local ttl, heartbeat = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS)
-local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
-  or needs(heartbeat, 'heartbeat must be a whole number of milliseconds from 0 to 315360000000')
+local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl') or needs_heartbeat(heartbeat)
 if bad then return bad end
 
 local micros = now_us()
 local now = math.floor(micros / 1000)
 local owner, fence = holder(lock)
-local queued = redis.call('ZSCORE', queue, id)
-local beat = redis.call('ZSCORE', alive, id)
+local waiting = is_waiting(queue, alive, id, now)
 if owner == id then
   lengthen(lock, ttl)
   return {1, fence, 0, 0}
 end
 if not owner then
-  -- The first living waiter has the next turn.
-  local first = redis.call('ZRANGEBYSCORE', alive, '(' .. int(now), '+inf', 'LIMIT', 0, 1)
-  local mine = #first == 0
-  if not mine and queued and tonumber(beat) > now then
-    local head = redis.call('ZRANGE', queue, 0, 100)
-    for i = 1, #head do
-      local until_ms = redis.call('ZSCORE', alive, head[i])
-      if head[i] == id then
-        mine = true
-        break
-      elseif until_ms and tonumber(until_ms) > now then
-        break
-      end
-    end
-  end
-  if mine then
+  local ahead, all = waiters_ahead(queue, alive, id, now)
+  if all and #ahead == 0 then
     fence = next_fence(seq, micros)
     drop_dead(queue, alive, now)
-    redis.call('ZREM', queue, id)
-    redis.call('ZREM', alive, id)
+    stop_waiting(queue, alive, id)
     redis.call('SET', lock, int(fence) .. ':' .. id, 'PX', int(ttl))
     protect(lock)
     return {1, fence, 0, 0}
@@ -64,20 +47,7 @@ local left = owner and redis.call('PTTL', lock) + 1 or 1
 if heartbeat == 0 then
   return {0, 0, 0, math.max(1, left)}
 end
-if not queued or tonumber(beat or 0) <= now then
-  local ticket = next_fence(seq, micros)
-  drop_dead(queue, alive, now)
-  redis.call('ZADD', queue, int(ticket), id)
-else
-  drop_dead(queue, alive, now)
-end
-redis.call('ZADD', alive, int(now + heartbeat), id)
-local position = redis.call('ZRANK', queue, id) + 1 -- before the expiry is set: a moment that has passed deletes the key
-outlive(alive, now + heartbeat)
-outlive(queue, now + heartbeat)
-protect(alive)
-protect(queue)
-if not owner then -- then the head's heartbeat bounds the wait
-  left = heartbeat
-end
-return {0, 0, position, math.max(1, math.min(left, math.ceil(heartbeat / 3)))}
+local ticket = not waiting and next_fence(seq, micros)
+drop_dead(queue, alive, now)
+local position = keep_waiting(queue, alive, id, ticket, now + heartbeat)
+return {0, 0, position, waiter_pause(owner and left or heartbeat, heartbeat)} -- without an owner, the head's heartbeat bounds the wait

@@ -10,14 +10,12 @@
 -- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive w1
--- include: shared/args.lua shared/clock.lua
+-- include: shared/args.lua shared/clock.lua lock/shared/waiters.lua
 
 local queue, alive, id = KEYS[2], KEYS[3], ARGV[1]
 local bad = needs_text(id, 'id')
 if bad then return bad end
 
--- Before anything is written: it fails on a key of another type. A waiter whose heartbeat has passed has no place to give up.
-local beat = tonumber(redis.call('ZSCORE', alive, id) or 0)
-local left = redis.call('ZREM', queue, id)
-redis.call('ZREM', alive, id)
-return beat > now_ms() and left or 0
+local waiting = is_waiting(queue, alive, id, now_ms())
+stop_waiting(queue, alive, id)
+return waiting and 1 or 0

@@ -1,29 +1,38 @@
 #!lua flags=allow-oom
 -- @name sem_release
--- @purpose Release the caller's semaphore permits.
+-- @purpose Release the caller's semaphore permits or its place in the queue, and wake the next waiters.
 -- @key holders (zset) holder to deadline
 -- @key [weights] (hash) required if it was passed to sem_acquire
--- @arg id (string) names the holder
--- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released
--- @complexity O(log N) with N holders
+-- @key [queue] (zset) waiter to ticket; needs alive and wants
+-- @key [alive] (zset) waiter to the end of its heartbeat
+-- @key [wants] (hash) waiter to weight
+-- @key [wake] (stream) gets the ids of the waiters whose turn has come, and so does the shard channel of that name
+-- @arg id (string) names the holder or waiter
+-- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released, or the caller only waited
+-- @complexity O(log N) with N holders, plus up to 100 waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_release 2 sem:{db} sem:{db}:weights w1
--- include: shared/args.lua shared/clock.lua lock/shared/holders.lua
+-- @example FCALL sem_release 6 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants sem:{db}:wake w1
+-- include: shared/args.lua shared/clock.lua lock/shared/semaphore.lua
 
-local holders, weights, id = KEYS[1], KEYS[2], ARGV[1]
-local bad = needs_text(id, 'id')
+local s, id = open_semaphore(KEYS), ARGV[1]
+local bad = needs_text(id, 'id') or needs_waiter_keys(s)
 if bad then return bad end
 
-local now = now_ms()
-local deadline = tonumber(redis.call('ZSCORE', holders, id) or 0)
-local weight = weights and tonumber(redis.call('HGET', weights, id)) or 0
-if deadline <= now then
-  return -1
+local now, contended = now_ms(), has_waiters(s)
+local held = tonumber(redis.call('ZSCORE', s.holders, id) or 0) > now
+local weight = s.weights and tonumber(redis.call('HGET', s.weights, id)) or 0
+if held then
+  redis.call('ZREM', s.holders, id)
+  if s.weights then
+    redis.call('HDEL', s.weights, id)
+    redis.call('HINCRBY', s.weights, '', int(-weight))
+  end
 end
-redis.call('ZREM', holders, id)
-if weights then
-  redis.call('HDEL', weights, id)
-  redis.call('HINCRBY', weights, '', int(-weight))
+if contended and (held or redis.call('ZSCORE', s.queue, id)) then
+  leave_waiters(s, id, now)
+  if s.wake then
+    wake_waiters(s, now)
+  end
 end
-return 1
+return held and 1 or -1

@@ -1430,13 +1430,19 @@ export class Lock {
   }
 
   /**
-   * Acquire permits of a counting semaphore under a lease, or renew the lease if the same id already holds them.
+   * Acquire permits of a fair semaphore under a lease, or join its queue. The lease is renewed if the same id already holds them.
    */
   async semAcquire(o: {
     /** holder to deadline */
     holders: string;
     /** required for weights above 1; every call must then pass it */
     weights?: string;
+    /** waiter to ticket; needs alive and wants */
+    queue?: string;
+    /** waiter to the end of its heartbeat */
+    alive?: string;
+    /** waiter to weight */
+    wants?: string;
     /** names the holder; the same id again renews, never shortens, and keeps its weight */
     id: string;
     /** total permits, 1 to 1000000 */
@@ -1445,15 +1451,17 @@ export class Lock {
     weight: number;
     /** ms: time until the permits expire */
     lease: number;
+    /** ms: how long a refused caller keeps its place in the queue without another call; 0 = do not queue; default 0 */
+    heartbeat?: number;
   }): Promise<{
-    /** true: acquired, or with weight 0, a permit is available */
+    /** true: acquired, or with weight 0, a permit is available; permits that earlier waiters need are not */
     held: boolean;
     /** permits */
     inUse: number;
-    /** ms: until enough permits expire for this call, unless they are renewed or taken; -1 = weight exceeds max */
+    /** ms: until enough permits or a heartbeat expire, and for a waiter at most a third of its own; -1 = weight exceeds max */
     retry: number;
   }> {
-    const reply = await this.call('sem_acquire', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id), text(o.max), text(o.weight), durationText(o.lease)], false, true);
+    const reply = await this.call('sem_acquire', [text(o.holders), ...upTo([['weights', o.weights], ['queue', o.queue], ['alive', o.alive], ['wants', o.wants]])], [text(o.id), text(o.max), text(o.weight), durationText(o.lease), ...upTo([['heartbeat', o.heartbeat == null ? undefined : durationText(o.heartbeat), '0']])], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1520,18 +1528,26 @@ export class Lock {
   }
 
   /**
-   * Release the caller's semaphore permits.
-   * @returns lost: the permits expired or were already released
+   * Release the caller's semaphore permits or its place in the queue, and wake the next waiters.
+   * @returns lost: the permits expired or were already released, or the caller only waited
    */
   async semRelease(o: {
     /** holder to deadline */
     holders: string;
     /** required if it was passed to sem_acquire */
     weights?: string;
-    /** names the holder */
+    /** waiter to ticket; needs alive and wants */
+    queue?: string;
+    /** waiter to the end of its heartbeat */
+    alive?: string;
+    /** waiter to weight */
+    wants?: string;
+    /** gets the ids of the waiters whose turn has come, and so does the shard channel of that name */
+    wake?: string;
+    /** names the holder or waiter */
     id: string;
   }): Promise<'released' | 'lost'> {
-    const reply = await this.call('sem_release', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id)], false, true);
+    const reply = await this.call('sem_release', [text(o.holders), ...upTo([['weights', o.weights], ['queue', o.queue], ['alive', o.alive], ['wants', o.wants], ['wake', o.wake]])], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'released', '-1': 'lost' } as const);
   }
@@ -4848,17 +4864,70 @@ local function outlive(key, at)
   end
 end
 
--- A fair lock: a waiter's place (its ticket) and its being alive (its heartbeat) are two sorted sets, so that a slow
+-- A queue of waiters: a waiter's place (its ticket) and its being alive (its heartbeat) are two sorted sets, so that a slow
 -- turn never costs a living waiter its place, and a dead waiter delays the others by one heartbeat at most.
 
--- drop_dead removes waiters whose heartbeat has passed.
+local MAX_WAITERS = 100 -- that a call looks at
+
+local function needs_heartbeat(ms)
+  return needs(ms, 'heartbeat must be a whole number of milliseconds from 0 to 315360000000')
+end
+
+-- drop_dead removes waiters whose heartbeat has passed, and returns them.
 local function drop_dead(queue, alive, now)
-  local dead = redis.call('ZRANGEBYSCORE', alive, '-inf', int(now), 'LIMIT', 0, 100)
+  local dead = redis.call('ZRANGEBYSCORE', alive, '-inf', int(now), 'LIMIT', 0, MAX_BATCH)
   if #dead > 0 then
     redis.call('ZREM', alive, unpack(dead))
     redis.call('ZREM', queue, unpack(dead))
   end
+  return dead
 end
+
+-- is_waiting says whether id has a place. It fails on a key of another type, so call it before any write.
+local function is_waiting(queue, alive, id, now)
+  local ticket, beat = redis.call('ZSCORE', queue, id), redis.call('ZSCORE', alive, id)
+  return ticket and tonumber(beat or 0) > now
+end
+
+-- waiters_ahead returns the living waiters that precede id, in order, and whether these are all of them. All precede an id without a place.
+local function waiters_ahead(queue, alive, id, now)
+  local ahead, living = {}, redis.call('ZCOUNT', alive, '(' .. int(now), '+inf')
+  local first = living > 0 and redis.call('ZRANGE', queue, 0, MAX_WAITERS) or {}
+  local beats = first[1] and redis.call('ZMSCORE', alive, unpack(first))
+  for i = 1, #first do
+    if tonumber(beats[i] or 0) > now then
+      if first[i] == id then return ahead, true end
+      ahead[#ahead + 1] = first[i]
+    end
+  end
+  return ahead, #ahead == living
+end
+
+-- keep_waiting renews a waiter's heartbeat, and with a ticket first gives it a new place. It returns the position, from 1.
+local function keep_waiting(queue, alive, id, ticket, ends)
+  if ticket then
+    redis.call('ZADD', queue, int(ticket), id)
+  end
+  redis.call('ZADD', alive, int(ends), id)
+  local position = redis.call('ZRANK', queue, id) + 1 -- before the expiry is set: a moment that has passed deletes the key
+  outlive(alive, ends)
+  outlive(queue, ends)
+  protect(alive)
+  protect(queue)
+  return position
+end
+
+local function stop_waiting(queue, alive, id)
+  redis.call('ZREM', queue, id)
+  redis.call('ZREM', alive, id)
+end
+
+-- waiter_pause shortens a waiter's pause so that it renews its heartbeat in time.
+local function waiter_pause(ms, heartbeat)
+  return math.max(1, math.min(ms, math.ceil(heartbeat / 3)))
+end
+
+-- A fair lock: a string that names the holder, and a queue of waiters.
 
 -- holder splits the lock's value "fence:id".
 local function holder(lock)
@@ -4953,6 +5022,35 @@ local function add_reader(readers, id, now, ttl)
   return n
 end
 
+-- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
+-- of earlier releases read the number and ignore the note. If they write the number, the note is gone.
+
+local function with_note(number, ...)
+  return string.format('%.0f', number) .. '\\0' .. string.format(string.rep('%.0f ', select('#', ...)), ...)
+end
+
+-- note_of returns the numbers of a value's note; none if it has no note.
+local function note_of(value)
+  local note, from = {}, value and string.find(value, '\\0', 1, true)
+  if from then
+    for word in string.gmatch(string.sub(value, from + 1), '%d+') do
+      note[#note + 1] = tonumber(word)
+    end
+  end
+  return note
+end
+
+-- A stream on which clients wait with XREAD. It keeps only its last entry.
+
+local WAKE_MS = 60000 -- TTL of the stream
+
+-- wake_readers unblocks those clients. They also check at intervals, so a failure here must not fail the call.
+local function wake_readers(stream, message)
+  if type(redis.pcall('XADD', stream, 'MAXLEN', 1, '*', 'wake', message)) == 'string' then
+    redis.pcall('PEXPIRE', stream, WAKE_MS)
+  end
+end
+
 -- Permits with deadlines: a sorted set of holder to deadline and, when permits have weights, a hash of holder to weight
 -- whose field '' keeps the sum.
 
@@ -5014,6 +5112,93 @@ local function add_permit(holders, weights, id, weight, now, lease, used)
     redis.call('HSET', weights, id, int(weight), '', int(used))
     outlive(weights, now + lease)
     protect(weights)
+  end
+end
+
+-- The waiters of a semaphore. Besides their queue there is the hash wants, of waiter to weight, with the waiter's max as its note.
+-- A call is granted if its permits and those of all waiters ahead of it are free, so it never delays one of them.
+--
+-- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights tells them until when it has a waiter.
+
+local WAITING = '\\0waiting'
+
+local function open_semaphore(keys)
+  return {holders = keys[1], weights = keys[2], queue = keys[3], alive = keys[4], wants = keys[5], wake = keys[6]}
+end
+
+local function needs_waiter_keys(s)
+  return needs(s.wants or not s.queue, 'the keys queue, alive and wants go together')
+end
+
+-- has_waiters says whether the queue has entries, perhaps of dead waiters. It fails on a key of another type, so call it before any write.
+local function has_waiters(s)
+  return s.queue and redis.call('ZCARD', s.queue) + redis.call('ZCARD', s.alive) + redis.call('HLEN', s.wants) > 0
+end
+
+-- held_back returns nil if the waiters ahead of id need no more than the spare permits. Otherwise it returns the ms to wait.
+local function held_back(s, id, spare, now)
+  if not s.queue then
+    local left = (s.weights and tonumber(redis.call('HGET', s.weights, WAITING)) or 0) - now
+    return left > 0 and left or nil
+  end
+  local ahead, all = waiters_ahead(s.queue, s.alive, id, now)
+  local wants = ahead[1] and redis.call('HMGET', s.wants, unpack(ahead))
+  for i = 1, #ahead do
+    spare = spare - (tonumber(wants[i]) or 1)
+  end
+  if spare >= 0 and not all and #ahead <= MAX_WAITERS then -- dead waiters fill the head of the queue, and each waiter's call drops some
+    return 1
+  elseif spare < 0 or not all then
+    return redis.call('ZRANGEBYSCORE', s.alive, '(' .. int(now), '+inf', 'WITHSCORES', 'LIMIT', 0, 1)[2] - now
+  end
+end
+
+-- tidy_waiters ends every change of the queue. It drops dead waiters, and updates WAITING.
+local function tidy_waiters(s, now)
+  local dead = drop_dead(s.queue, s.alive, now)
+  if #dead > 0 then
+    redis.call('HDEL', s.wants, unpack(dead))
+  end
+  local last = tonumber(redis.call('ZRANGE', s.alive, -1, -1, 'WITHSCORES')[2]) or 0
+  if last > now then
+    redis.call('HSET', s.weights, WAITING, int(last))
+    outlive(s.weights, last)
+    protect(s.weights)
+  else
+    redis.call('HDEL', s.weights, WAITING)
+  end
+end
+
+-- join_waiters puts id last in the queue, or lets it keep its place.
+local function join_waiters(s, id, weight, max, now, heartbeat)
+  local ticket = not is_waiting(s.queue, s.alive, id, now) and (redis.call('ZRANGE', s.queue, -1, -1, 'WITHSCORES')[2] or 0) + 1
+  keep_waiting(s.queue, s.alive, id, ticket, now + heartbeat)
+  redis.call('HSET', s.wants, id, with_note(weight, max))
+  outlive(s.wants, now + heartbeat)
+  protect(s.wants)
+  tidy_waiters(s, now)
+end
+
+local function leave_waiters(s, id, now)
+  stop_waiting(s.queue, s.alive, id)
+  redis.call('HDEL', s.wants, id)
+  tidy_waiters(s, now)
+end
+
+-- wake_waiters names the waiters whose turn has come, each between two spaces. Every message replaces the earlier ones.
+local function wake_waiters(s, now)
+  local waiters = waiters_ahead(s.queue, s.alive, nil, now)
+  if #waiters == 0 then return end
+  local wants, used, n = redis.call('HMGET', s.wants, unpack(waiters)), count_permits(s.holders, s.weights, now), 0
+  for i = 1, #waiters do
+    used = used + (tonumber(wants[i]) or 1)
+    if used > (note_of(wants[i])[1] or 0) then break end
+    n = i
+  end
+  if n > 0 then
+    local message = ' ' .. table.concat(waiters, ' ', 1, n) .. ' '
+    wake_readers(s.wake, message)
+    redis.pcall('SPUBLISH', s.wake, message) -- the user may have no channels
   end
 end
 
@@ -5098,40 +5283,23 @@ if #KEYS ~= 4 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of
 
 local lock, queue, alive, seq, id = KEYS[1], KEYS[2], KEYS[3], KEYS[4], ARGV[1]
 local ttl, heartbeat = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS)
-local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl')
-  or needs(heartbeat, 'heartbeat must be a whole number of milliseconds from 0 to 315360000000')
+local bad = needs_text(id, 'id') or needs_ms(ttl, 'ttl') or needs_heartbeat(heartbeat)
 if bad then return bad end
 
 local micros = now_us()
 local now = math.floor(micros / 1000)
 local owner, fence = holder(lock)
-local queued = redis.call('ZSCORE', queue, id)
-local beat = redis.call('ZSCORE', alive, id)
+local waiting = is_waiting(queue, alive, id, now)
 if owner == id then
   lengthen(lock, ttl)
   return {1, fence, 0, 0}
 end
 if not owner then
-  -- The first living waiter has the next turn.
-  local first = redis.call('ZRANGEBYSCORE', alive, '(' .. int(now), '+inf', 'LIMIT', 0, 1)
-  local mine = #first == 0
-  if not mine and queued and tonumber(beat) > now then
-    local head = redis.call('ZRANGE', queue, 0, 100)
-    for i = 1, #head do
-      local until_ms = redis.call('ZSCORE', alive, head[i])
-      if head[i] == id then
-        mine = true
-        break
-      elseif until_ms and tonumber(until_ms) > now then
-        break
-      end
-    end
-  end
-  if mine then
+  local ahead, all = waiters_ahead(queue, alive, id, now)
+  if all and #ahead == 0 then
     fence = next_fence(seq, micros)
     drop_dead(queue, alive, now)
-    redis.call('ZREM', queue, id)
-    redis.call('ZREM', alive, id)
+    stop_waiting(queue, alive, id)
     redis.call('SET', lock, int(fence) .. ':' .. id, 'PX', int(ttl))
     protect(lock)
     return {1, fence, 0, 0}
@@ -5141,23 +5309,10 @@ local left = owner and redis.call('PTTL', lock) + 1 or 1
 if heartbeat == 0 then
   return {0, 0, 0, math.max(1, left)}
 end
-if not queued or tonumber(beat or 0) <= now then
-  local ticket = next_fence(seq, micros)
-  drop_dead(queue, alive, now)
-  redis.call('ZADD', queue, int(ticket), id)
-else
-  drop_dead(queue, alive, now)
-end
-redis.call('ZADD', alive, int(now + heartbeat), id)
-local position = redis.call('ZRANK', queue, id) + 1 -- before the expiry is set: a moment that has passed deletes the key
-outlive(alive, now + heartbeat)
-outlive(queue, now + heartbeat)
-protect(alive)
-protect(queue)
-if not owner then -- then the head's heartbeat bounds the wait
-  left = heartbeat
-end
-return {0, 0, position, math.max(1, math.min(left, math.ceil(heartbeat / 3)))}
+local ticket = not waiting and next_fence(seq, micros)
+drop_dead(queue, alive, now)
+local position = keep_waiting(queue, alive, id, ticket, now + heartbeat)
+return {0, 0, position, waiter_pause(owner and left or heartbeat, heartbeat)} -- without an owner, the head's heartbeat bounds the wait
 end),
 }
 
@@ -5183,11 +5338,9 @@ local queue, alive, id = KEYS[2], KEYS[3], ARGV[1]
 local bad = needs_text(id, 'id')
 if bad then return bad end
 
--- Before anything is written: it fails on a key of another type. A waiter whose heartbeat has passed has no place to give up.
-local beat = tonumber(redis.call('ZSCORE', alive, id) or 0)
-local left = redis.call('ZREM', queue, id)
-redis.call('ZREM', alive, id)
-return beat > now_ms() and left or 0
+local waiting = is_waiting(queue, alive, id, now_ms())
+stop_waiting(queue, alive, id)
+return waiting and 1 or 0
 end),
 }
 
@@ -6059,37 +6212,43 @@ end),
 }
 
 -- @name sem_acquire
--- @purpose Acquire permits of a counting semaphore under a lease, or renew the lease if the same id already holds them.
+-- @purpose Acquire permits of a fair semaphore under a lease, or join its queue. The lease is renewed if the same id already holds them.
 -- @key holders (zset) holder to deadline
 -- @key [weights] (hash) required for weights above 1; every call must then pass it
+-- @key [queue] (zset) waiter to ticket; needs alive and wants
+-- @key [alive] (zset) waiter to the end of its heartbeat
+-- @key [wants] (hash) waiter to weight
 -- @arg id (string) names the holder; the same id again renews, never shortens, and keeps its weight
 -- @arg max (count) total permits, 1 to 1000000
 -- @arg weight (count) permits to take, 1 to 1000000; 0 only checks
 -- @arg lease (ms) time until the permits expire
--- @reply held (bool) true: acquired, or with weight 0, a permit is available
+-- @arg [heartbeat=0] (ms) how long a refused caller keeps its place in the queue without another call; 0 = do not queue
+-- @reply held (bool) true: acquired, or with weight 0, a permit is available; permits that earlier waiters need are not
 -- @reply in_use (count) permits
--- @reply retry (ms) until enough permits expire for this call, unless they are renewed or taken; -1 = weight exceeds max
+-- @reply retry (ms) until enough permits or a heartbeat expire, and for a waiter at most a third of its own; -1 = weight exceeds max
 -- @change A new max applies at once, but revokes no permit. A holder keeps its weight, and its lease is never shortened.
--- @complexity O(log N) with N holders; with weights O(N) for next_free
+-- @complexity O(log N) with N holders; with weights O(N) for retry; plus up to 100 waiters
 -- @flags none
 -- @since 0.1.0
--- @example FCALL sem_acquire 2 sem:{db} sem:{db}:weights w1 5 1 10000
+-- @example FCALL sem_acquire 5 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants w1 5 1 10000 1000
 redis.register_function{
   function_name = 'sem_acquire',
-  description = "Acquire permits of a counting semaphore under a lease, or renew the lease if the same id already holds them.",
+  description = "Acquire permits of a fair semaphore under a lease, or join its queue. The lease is renewed if the same id already holds them.",
   flags = {},
   callback = part('sem_acquire', function(KEYS, ARGV)
-if #KEYS < 1 or #KEYS > 2 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sem_acquire numkeys holders [weights] id max weight lease') end
+if #KEYS < 1 or #KEYS > 5 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sem_acquire numkeys holders [weights] [queue] [alive] [wants] id max weight lease [heartbeat]') end
 
-local holders, weights, id, max = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, 1000000)
-local weight, lease = whole(ARGV[3], 0, 1000000), whole(ARGV[4], 1, MAX_MS)
+local s, id, max = open_semaphore(KEYS), ARGV[1], whole(ARGV[2], 1, 1000000)
+local weight, lease, heartbeat = whole(ARGV[3], 0, 1000000), whole(ARGV[4], 1, MAX_MS), whole(ARGV[5] or 0, 0, MAX_MS)
+local holders, weights = s.holders, s.weights
 local bad = needs_text(id, 'id')
   or needs(max, 'max must be a whole number from 1 to 1000000')
-  or needs(weight, 'weight must be a whole number from 0 to 1000000') or needs_ms(lease, 'lease')
+  or needs(weight, 'weight must be a whole number from 0 to 1000000') or needs_ms(lease, 'lease') or needs_heartbeat(heartbeat)
   or needs(weights or weight <= 1, 'weights other than 1 need the key weights')
+  or needs_waiter_keys(s) or needs(s.queue or heartbeat == 0, 'a heartbeat needs the keys queue, alive and wants')
 if bad then return bad end
 
-local now = now_ms()
+local now, contended = now_ms(), has_waiters(s)
 local used, gone = count_permits(holders, weights, now)
 local deadline = tonumber(redis.call('ZSCORE', holders, id) or 0)
 if deadline > now then
@@ -6099,16 +6258,29 @@ if deadline > now then
   end
   return {1, used, 0}
 end
-if used + math.max(weight, 1) > max then
-  if weight > max then
-    return {0, used, -1}
+if weight > max then
+  return {0, used, -1}
+end
+local spare, retry = max - used - math.max(weight, 1), nil
+if spare < 0 then
+  retry = permits_free_in(holders, weights, now, -spare)
+elseif contended or not s.queue then
+  retry = held_back(s, id, spare, now)
+end
+if retry then
+  if weight > 0 and heartbeat > 0 then
+    join_waiters(s, id, weight, max, now, heartbeat)
+    retry = waiter_pause(retry > 0 and retry or heartbeat, heartbeat)
   end
-  return {0, used, permits_free_in(holders, weights, now, used + math.max(weight, 1) - max)}
+  return {0, used, retry}
 end
 if weight > 0 then
   drop_permits(holders, weights, gone, used)
   used = used + weight
   add_permit(holders, weights, id, weight, now, lease, used)
+  if contended then
+    leave_waiters(s, id, now)
+  end
 end
 return {1, used, 0}
 end),
@@ -6189,38 +6361,47 @@ end),
 }
 
 -- @name sem_release
--- @purpose Release the caller's semaphore permits.
+-- @purpose Release the caller's semaphore permits or its place in the queue, and wake the next waiters.
 -- @key holders (zset) holder to deadline
 -- @key [weights] (hash) required if it was passed to sem_acquire
--- @arg id (string) names the holder
--- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released
--- @complexity O(log N) with N holders
+-- @key [queue] (zset) waiter to ticket; needs alive and wants
+-- @key [alive] (zset) waiter to the end of its heartbeat
+-- @key [wants] (hash) waiter to weight
+-- @key [wake] (stream) gets the ids of the waiters whose turn has come, and so does the shard channel of that name
+-- @arg id (string) names the holder or waiter
+-- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released, or the caller only waited
+-- @complexity O(log N) with N holders, plus up to 100 waiters
 -- @flags allow-oom
 -- @since 0.1.0
--- @example FCALL sem_release 2 sem:{db} sem:{db}:weights w1
+-- @example FCALL sem_release 6 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants sem:{db}:wake w1
 redis.register_function{
   function_name = 'sem_release',
-  description = "Release the caller's semaphore permits.",
+  description = "Release the caller's semaphore permits or its place in the queue, and wake the next waiters.",
   flags = {'allow-oom'},
   callback = part('sem_release', function(KEYS, ARGV)
-if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sem_release numkeys holders [weights] id') end
+if #KEYS < 1 or #KEYS > 6 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sem_release numkeys holders [weights] [queue] [alive] [wants] [wake] id') end
 
-local holders, weights, id = KEYS[1], KEYS[2], ARGV[1]
-local bad = needs_text(id, 'id')
+local s, id = open_semaphore(KEYS), ARGV[1]
+local bad = needs_text(id, 'id') or needs_waiter_keys(s)
 if bad then return bad end
 
-local now = now_ms()
-local deadline = tonumber(redis.call('ZSCORE', holders, id) or 0)
-local weight = weights and tonumber(redis.call('HGET', weights, id)) or 0
-if deadline <= now then
-  return -1
+local now, contended = now_ms(), has_waiters(s)
+local held = tonumber(redis.call('ZSCORE', s.holders, id) or 0) > now
+local weight = s.weights and tonumber(redis.call('HGET', s.weights, id)) or 0
+if held then
+  redis.call('ZREM', s.holders, id)
+  if s.weights then
+    redis.call('HDEL', s.weights, id)
+    redis.call('HINCRBY', s.weights, '', int(-weight))
+  end
 end
-redis.call('ZREM', holders, id)
-if weights then
-  redis.call('HDEL', weights, id)
-  redis.call('HINCRBY', weights, '', int(-weight))
+if contended and (held or redis.call('ZSCORE', s.queue, id)) then
+  leave_waiters(s, id, now)
+  if s.wake then
+    wake_waiters(s, now)
+  end
 end
-return 1
+return held and 1 or -1
 end),
 }
 

@@ -12,6 +12,7 @@ import { Queue } from './queue.js';
 import { connect, load, type RedisClient } from './redis.js';
 import { Semaphore, type SemaphoreOptions } from './semaphore.js';
 import { Sessions, type SessionOptions } from './sessions.js';
+import { Waiters } from './waiters.js';
 
 export interface EvaldOptions {
   /** This and a colon are put before every key and channel, also in `functions`, so that applications can share a server. */
@@ -47,6 +48,7 @@ export class Evald {
   readonly log: Log;
   private readonly prefix: string;
   private readonly call: functions.Call;
+  private readonly waiters: Waiters;
 
   constructor(
     private readonly client: RedisClient,
@@ -56,6 +58,7 @@ export class Evald {
     const send = connect(client, () => this.log.watchdog.progress(), (message, error) => this.log.failure(message, error));
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     this.prefix = start;
+    this.waiters = new Waiters(client, start, this.log);
     const call: functions.Call = (name, keys, ...rest) => send(name, keys.map((key) => start + key), ...rest);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
     this.call = call;
@@ -89,7 +92,7 @@ export class Evald {
 
   /** A semaphore with `max` permits. All its users should agree on `max`. */
   semaphore(name: string, max: number, options?: SemaphoreOptions): Semaphore {
-    return new Semaphore(this.functions.lock, name, max, options);
+    return new Semaphore(this.functions.lock, this.waiters, name, max, options);
   }
 
   /** One candidate in a leader election. */

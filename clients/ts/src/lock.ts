@@ -32,10 +32,18 @@ export interface WaitOptions {
 
 /** The calls of one kind of lock: a mutex, a semaphore's permits or a leadership. */
 export interface LockCalls {
-  /** `retry` is the ms until a refused attempt can succeed, or -1 if that is unknown. */
-  acquire(token: string): Promise<{ held: boolean; fence: number; retry: number }>;
+  /** `retry` is the ms until a refused attempt can succeed, or -1 if that is unknown. With `waits` the caller will try again. */
+  acquire(token: string, waits: boolean): Promise<{ held: boolean; fence: number; retry: number }>;
   extend(token: string, fence: number): Promise<boolean>;
   release(token: string): Promise<boolean>;
+  /** For a kind whose waiters have a place in a queue, which `release` gives up. */
+  waiter?(token: string): Waiter;
+}
+
+/** Pauses between attempts, until the time is over or its turn has come. */
+export interface Waiter {
+  pause(ms: number, signal?: AbortSignal): Promise<void>;
+  close(): void;
 }
 
 /** Acquires locks of any kind. Without a fixed `token`, each acquisition draws its own. */
@@ -48,20 +56,31 @@ export class Locker {
   ) {}
 
   async tryAcquire(): Promise<Lock | null> {
-    const got = await this.attempt(this.token ?? randomToken());
+    const got = await this.attempt(this.token ?? randomToken(), false);
     return got instanceof Lock ? got : null;
   }
 
   async acquire({ signal, timeout = Infinity }: WaitOptions = {}): Promise<Lock> {
     const token = this.token ?? randomToken();
     const end = performance.now() + timeout;
-    for (;;) {
-      signal?.throwIfAborted();
-      const got = await this.attempt(token, Math.max(end - performance.now(), GRACE), signal);
-      if (got instanceof Lock) return got;
-      const left = end - performance.now();
-      if (left <= 0) throw new TakenError(`${this.name} is held by another owner`);
-      await pause(Math.min(50 + Math.random() * 200, left, got < 0 ? Infinity : got), signal);
+    const waiter = this.calls.waiter?.(token);
+    let queued = false; // an attempt that fails gives up the place by itself
+    try {
+      for (;;) {
+        signal?.throwIfAborted();
+        queued = false;
+        const got = await this.attempt(token, true, Math.max(end - performance.now(), GRACE), signal);
+        if (got instanceof Lock) return got;
+        queued = waiter !== undefined;
+        const left = end - performance.now();
+        if (left <= 0) throw new TakenError(`${this.name} is held by another owner`);
+        const ms = Math.min(50 + Math.random() * 200, left, got < 0 ? Infinity : got);
+        await (waiter ? waiter.pause(ms, signal) : pause(ms, signal));
+      }
+    } finally {
+      waiter?.close();
+      // If this fails, the place ends with its heartbeat.
+      if (queued) await within(this.calls.release(token), GRACE, () => new Error('no reply')).catch(() => {});
     }
   }
 
@@ -79,14 +98,14 @@ export class Locker {
   }
 
   /** One try: the lock, or the ms until the present one frees itself (-1: it does not). */
-  private async attempt(token: string, timeout = Infinity, signal?: AbortSignal): Promise<Lock | number> {
+  private async attempt(token: string, waits: boolean, timeout = Infinity, signal?: AbortSignal): Promise<Lock | number> {
     const started = performance.now();
     const release = async () => ((await this.calls.release(token)) ? 'released' : 'absent');
     try {
       const valid = this.ttl * VALIDITY;
       const limit = Math.max(valid, GRACE);
       const silent = () => new (timeout < limit ? TakenError : LostError)(`${this.name}: the server did not reply in time`);
-      const got = await within(this.calls.acquire(token), Math.min(timeout, limit), silent, signal);
+      const got = await within(this.calls.acquire(token, waits), Math.min(timeout, limit), silent, signal);
       if (!got.held) return got.retry;
       if (performance.now() - started >= valid) throw new LostError('the lock expired');
       return new Lock(got.fence, this.ttl, started, () => this.calls.extend(token, got.fence), release);

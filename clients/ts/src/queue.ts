@@ -53,8 +53,9 @@ export class Queue {
 
   /** Starts a worker, which calls the handler for each job. It opens one connection of its own. */
   work(handler: Handler, options?: WorkerOptions): Worker {
+    const failed = (error: unknown) => this.log.failure('a worker cannot wait for new jobs and checks at intervals', error);
     return new Worker(this, handler, options ?? {}, this.log, (woken, stop) =>
-      listen(this.client, this.prefix + this.wake, woken, this.log, stop),
+      listen(this.client, this.prefix + this.wake, woken, failed, stop),
     );
   }
 

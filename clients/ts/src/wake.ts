@@ -1,7 +1,6 @@
-/** Waits for the entries of a queue's wake stream, on a connection of its own: XREAD would block the caller's. */
+/** Waits for the entries of a wake stream, on a connection of its own: XREAD would block the caller's. */
 import { memberOf } from './functions.js';
 import { pause, within } from './lock.js';
-import type { Log } from './log.js';
 import type { RedisClient } from './redis.js';
 
 /** How long one XREAD blocks, in ms. */
@@ -27,10 +26,16 @@ interface Driver {
   _options?: { defaults?: { socket?: object } };
 }
 
-/** Calls `woken` at each entry until `stop` ends. It reads on from the last entry, so it misses none between two reads. */
-export async function listen(client: RedisClient, key: string, woken: () => void, log: Log, stop: AbortSignal): Promise<void> {
+/** Gives `woken` the texts of each entry until `stop` ends. It reads on from the last entry, so it misses none between two reads. */
+export async function listen(
+  client: RedisClient,
+  key: string,
+  woken: (texts: string[]) => void,
+  failed: (error: unknown) => void,
+  stop: AbortSignal,
+): Promise<void> {
   const warn = (error: unknown) => {
-    if (!stop.aborted) log.failure('a worker cannot wait for new jobs and checks at intervals', error);
+    if (!stop.aborted) failed(error);
   };
   while (!stop.aborted) {
     let connection: Driver | undefined;
@@ -39,10 +44,11 @@ export async function listen(client: RedisClient, key: string, woken: () => void
       connection.on('error', warn);
       await within(connection.connect(), REQUEST_TIMEOUT, silent, stop);
       for (let last = '0'; !stop.aborted; ) {
-        const id = entryId(await within(read(connection, key, last), BLOCK + REQUEST_TIMEOUT, silent, stop));
+        const texts = textsOf(await within(read(connection, key, last), BLOCK + REQUEST_TIMEOUT, silent, stop));
+        const id = texts.filter((text) => /^\d+-\d+$/.test(text)).at(-1);
         if (id === undefined) continue;
         last = id;
-        woken();
+        woken(texts);
       }
     } catch (error) {
       warn(error);
@@ -75,9 +81,9 @@ async function close(connection: Driver): Promise<void> {
   await (connection.destroy ? connection.destroy() : connection.disconnect());
 }
 
-/** Finds the last entry's id in a reply, whose shape depends on the driver and the protocol. */
-function entryId(reply: unknown): string | undefined {
-  if (typeof reply !== 'object' || reply === null || Buffer.isBuffer(reply)) return /^\d+-\d+$/.exec(String(reply))?.[0];
+/** Flattens a reply, whose shape depends on the driver and the protocol. */
+function textsOf(reply: unknown): string[] {
+  if (typeof reply !== 'object' || reply === null || Buffer.isBuffer(reply)) return [String(reply)];
   const parts: unknown[] = reply instanceof Map ? [...reply.values()] : Object.values(reply);
-  return parts.map(entryId).filter(Boolean).at(-1);
+  return parts.flatMap(textsOf);
 }

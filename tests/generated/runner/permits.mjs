@@ -7,6 +7,23 @@ export default {
   async 'semaphore.take'(self, { weight }) {
     self.lock = await self.semaphore.acquire({ weight });
   },
+  async 'semaphore.try'({ semaphore }, { weight }) {
+    const lock = await semaphore.tryAcquire({ weight });
+    await lock?.release();
+    return lock !== null;
+  },
+  'semaphore.wait'(self, { weight, timeout }) {
+    self.stop = new AbortController();
+    self.waiting = self.semaphore.acquire({ weight, timeout, signal: self.stop.signal });
+    self.waiting.catch(() => {});
+  },
+  async 'semaphore.join'(self) {
+    self.lock = await self.waiting;
+  },
+  'semaphore.cancel'(self) {
+    self.stop.abort();
+    return self.waiting.then(() => false, () => true);
+  },
   'semaphore.held': held,
   'semaphore.release': release,
   'connect.election': (evald, { name, ...options }) => ({ election: evald.election(name, options) }),

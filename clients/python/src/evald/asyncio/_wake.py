@@ -1,4 +1,4 @@
-"""Waits for the entries of a queue's wake stream."""
+"""Waits for the entries of a wake stream."""
 
 from __future__ import annotations
 
@@ -21,37 +21,42 @@ ERROR_PAUSE = 500
 
 
 class Listener:
-    def __init__(self, client: Any, key: str, log: Log) -> None:
+    def __init__(self, client: Any, key: str, log: Log, block: float = BLOCK) -> None:
         pool = getattr(client, "connection_pool", None)
         options = pool.connection_kwargs if pool else getattr(client, "get_connection_kwargs", dict)()
-        self._block = min(BLOCK, (options.get("socket_timeout") or 2 * BLOCK) / 2)
+        self._block = min(block, (options.get("socket_timeout") or 2 * BLOCK) / 2)
         if pool and (getattr(client, "single_connection_client", False) or getattr(client, "connection", None)):
             client = Redis(connection_pool=pool)  # XREAD would block the caller's only connection
         self._client, self._key, self._log = client, key, log
+        self._last = "0"
 
     async def run(self, woken: Callable[[], None], stop: Event) -> None:
-        """Calls `woken` at each entry. It reads on from the last entry, so it misses none between two reads."""
-        last = "0"
+        """Calls `woken` at each entry of a queue's stream."""
         while not stop.is_set():
-            read = partial(self._client.xread, {self._key: last}, block=max(1, int(self._block * 1000)))
             try:
-                id = _entry_id(await within(self._block + REQUEST_TIMEOUT, read))
+                texts = await self.read()
             except Exception as error:
                 if not stop.is_set():
                     self._log.failure("a worker cannot wait for new jobs and checks at intervals", error)
-                last = "0"  # the next server may have other entries
                 await happens(stop, ERROR_PAUSE)
                 continue
-            if id:
-                last = id
+            if texts:
                 woken()
 
+    async def read(self) -> list[str]:
+        """Returns the texts of the next entry, if one comes in time. It misses none between two reads."""
+        last, self._last = self._last, "0"  # after an error, the next server may have other entries
+        read = partial(self._client.xread, {self._key: last}, block=max(1, int(self._block * 1000)))
+        texts = _texts(await within(self._block + REQUEST_TIMEOUT, read))
+        ids = [text for text in texts if re.fullmatch(r"\d+-\d+", text)]
+        self._last = ids[-1] if ids else last
+        return texts if ids else []
 
-def _entry_id(reply: object) -> str | None:
-    """Finds the last entry's id in a reply, whose shape depends on the protocol and the version of redis-py."""
+
+def _texts(reply: object) -> list[str]:
+    """Flattens a reply, whose shape depends on the protocol and the version of redis-py."""
     if isinstance(reply, dict):
         reply = list(reply.values())
     if isinstance(reply, (list, tuple)):
-        return next(filter(None, map(_entry_id, reversed(reply))), None)
-    text = reply.decode(errors="replace") if isinstance(reply, bytes) else str(reply)
-    return text if re.fullmatch(r"\d+-\d+", text) else None
+        return [text for part in reply for text in _texts(part)]
+    return [reply.decode(errors="replace") if isinstance(reply, bytes) else str(reply)]

@@ -15,6 +15,7 @@ from evald import functions
 from evald._log import Log, logger
 from evald.asyncio._library import compare, load_library, loaded_version
 from evald.asyncio._tasks import Flight, check, within
+from evald.asyncio._waiters import Waiters
 from evald.asyncio.balance import Balance
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
@@ -39,6 +40,7 @@ class Evald:
         self._client = client
         self._log = Log(client)
         self._prefix = functions._with_colon(prefix)
+        self._waiters = Waiters(client, self._prefix, self._log)
         self._connection = Connection(client, prefix=prefix, progress=self._log.watchdog.progress)
         self.functions = Functions(self._connection)
 
@@ -72,7 +74,7 @@ class Evald:
 
     def semaphore(self, name: str, max: int, *, ttl: Time = 10_000) -> Semaphore:
         """A semaphore with `max` permits. They stay taken for `ttl` after their holder has died."""
-        return Semaphore(self.functions.lock, name, max, ttl)
+        return Semaphore(self.functions.lock, name, max, ttl, waiters=self._waiters)
 
     def election(self, name: str, *, id: str | None = None, meta: str = "", ttl: Time = 10_000) -> Election:
         """One candidate in a leader election. The leadership stays for `ttl` after the leader has died.

@@ -1,0 +1,91 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// semaphoreHeartbeat is how long a waiter keeps its place without another attempt.
+const semaphoreHeartbeat = time.Second
+
+// Semaphore has a number of permits, and serves its waiters in the order in which they came. The permits of a holder that died are
+// free again after the TTL. A waiter that died delays the others by a second at most.
+type Semaphore struct {
+	c    *Client
+	keys []string // holders, weights, queue, alive, wants, wake
+	max  int64
+	o    LockOptions
+}
+
+// NewSemaphore returns the semaphore of that name. All its users should agree on max.
+func NewSemaphore(c *Client, name string, max int64, o LockOptions) *Semaphore {
+	keys := []string{tagged("sem", name), tagged("sem", name, "weights"), tagged("sem", name, "queue"), tagged("sem", name, "alive"),
+		tagged("sem", name, "wants"), tagged("sem", name, "wake")}
+	return &Semaphore{c: c, keys: keys, max: max, o: o.withDefaults()}
+}
+
+// TryAcquire takes weight permits, or returns ErrTaken. It takes none that waiters need.
+func (s *Semaphore) TryAcquire(ctx context.Context, weight int64) (*Lock, error) {
+	l, _, err := s.try(ctx, weight, s.o.token(), 0)
+	return l, err
+}
+
+// Acquire waits in the queue for weight permits until ctx ends. Then it leaves the queue.
+func (s *Semaphore) Acquire(ctx context.Context, weight int64) (*Lock, error) {
+	token, queued := s.o.token(), false
+	l, err := s.c.newListener(s.keys[5], token).acquire(ctx, s.o, func(ctx context.Context) (*Lock, time.Duration, error) {
+		l, retry, err := s.try(ctx, weight, token, semaphoreHeartbeat)
+		queued = errors.Is(err, ErrTaken) // after any other error, try has left the queue
+		return l, retry, err
+	})
+	if queued {
+		giveBack(ctx, s.release(token))
+	}
+	return l, err
+}
+
+// Do runs f with weight permits, as Mutex.Do does under its lock.
+func (s *Semaphore) Do(ctx context.Context, weight int64, f func(ctx context.Context, l *Lock) error) error {
+	return do(ctx, func(ctx context.Context) (*Lock, error) { return s.Acquire(ctx, weight) }, f)
+}
+
+// InUse returns how many permits are taken.
+func (s *Semaphore) InUse(ctx context.Context) (int64, error) {
+	r, err := s.c.array(ctx, 3, "sem_inspect", s.keys[:2])
+	if err != nil {
+		return 0, err
+	}
+	return r.int(), r.err
+}
+
+// release returns the call that gives up a token's permits, or its place in the queue.
+func (s *Semaphore) release(token string) func(ctx context.Context) (bool, error) {
+	return func(ctx context.Context) (bool, error) {
+		n, err := s.c.integer(ctx, "sem_release", s.keys, token)
+		return n == 1, err
+	}
+}
+
+func (s *Semaphore) try(ctx context.Context, weight int64, token string, heartbeat time.Duration) (*Lock, time.Duration, error) {
+	start := time.Now()
+	l := &Lock{
+		token: token,
+		renew: func(ctx context.Context) (bool, error) {
+			r, err := s.c.array(ctx, 2, "sem_refresh", s.keys[:2], token, ms(s.o.TTL))
+			return err == nil && r.int() == 1, err
+		},
+		free: s.release(token),
+	}
+	r, err := s.c.array(ctx, 3, "sem_acquire", s.keys[:5], token, s.max, weight, ms(s.o.TTL), ms(heartbeat))
+	if err != nil {
+		giveBack(ctx, l.free)
+		return nil, 0, err
+	}
+	ok := r.int() == 1
+	r.int() // in use
+	if next := r.ms(); !ok {
+		return nil, next, ErrTaken
+	}
+	return l.hold(ctx, s.o, start, r.err)
+}
