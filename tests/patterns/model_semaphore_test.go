@@ -54,7 +54,11 @@ func (s *semaphoreModel) acquire(id string, queue bool) {
 	ms, reply := now/1000, got.([]any)
 	s.expire(ms)
 	held, place := placeOf(s.holders, id), placeOf(s.waiters, id)
-	granted := weightOf(s.holders)+weightOf(s.waiters[:place])+max(weight, 1) <= s.max && (queue || len(s.waiters) == 0)
+	granted := weightOf(s.holders)+weightOf(s.waiters[:place])+max(weight, 1) <= s.max
+	if !queue {
+		several := slices.ContainsFunc(s.waiters, func(l lease) bool { return l.weight > 1 })
+		granted = weightOf(s.holders)+max(weight, 1) <= s.max && !several
+	}
 	switch {
 	case held < len(s.holders):
 		if granted = true; weight > 0 {

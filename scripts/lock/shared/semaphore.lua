@@ -1,7 +1,8 @@
 -- The waiters of a semaphore. Besides their queue there is the hash wants, of waiter to weight, with the waiter's max as its note.
 -- A call is granted if its permits and those of all waiters ahead of it are free, so it never delays one of them.
 --
--- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights tells them until when it has a waiter.
+-- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights holds them back while a waiter needs
+-- several permits. They may overtake other waiters: they have no place in the queue, and would starve as long as it is not empty.
 -- include: shared/args.lua shared/note.lua shared/wake.lua lock/shared/holders.lua lock/shared/waiters.lua
 
 local WAITING = '\0waiting'
@@ -43,7 +44,13 @@ local function tidy_waiters(s, now)
   if #dead > 0 then
     redis.call('HDEL', s.wants, unpack(dead))
   end
-  local last = tonumber(redis.call('ZRANGE', s.alive, -1, -1, 'WITHSCORES')[2]) or 0
+  local waiters, last = waiters_ahead(s.queue, s.alive, nil, now), 0
+  local wants = waiters[1] and redis.call('HMGET', s.wants, unpack(waiters))
+  for i = 1, #waiters do
+    if (tonumber(wants[i]) or 1) > 1 then
+      last = math.max(last, redis.call('ZSCORE', s.alive, waiters[i]) + 0)
+    end
+  end
   if last > now then
     redis.call('HSET', s.weights, WAITING, int(last))
     outlive(s.weights, last)
