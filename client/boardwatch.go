@@ -24,7 +24,11 @@ func (b *Board) Watch(ctx context.Context, count int64) iter.Seq2[[]Row, error] 
 func (b *Board) watch(ctx context.Context, count int64, yield func([]Row) bool) error {
 	keys, err := onBoards(ctx, []*Board{b}, scoresNone, func(keys []string) (prefixed []any, err error) {
 		for _, key := range keys {
-			prefixed = append(prefixed, b.c.Key(key))
+			name, err := b.c.locate(ctx, "lb_top", key)
+			if err != nil {
+				return nil, err
+			}
+			prefixed = append(prefixed, name)
 		}
 		_, err = b.c.Call(ctx, "lb_top", keys, count)
 		return prefixed, err

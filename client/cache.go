@@ -283,6 +283,11 @@ func (c *Cache[T]) Set(ctx context.Context, key string, v T) error {
 	}
 	defer c.flights.forget(key)
 	keys, owner := []string{c.key(key), c.channel(key)}, randomToken()
+	defer func() {
+		if err != nil && ctx.Err() != nil { // readers would wait for the lease
+			go c.abandon(ctx, keys[:1], owner)
+		}
+	}()
 	if _, err = c.require(ctx, 0, "cache_take_lease", keys[:1], owner, ms(2*min(c.o.Lease/2, c.guard.timeout))); err != nil {
 		return err
 	}

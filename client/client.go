@@ -33,7 +33,7 @@
 // # Keys
 //
 // Every call's keys share one hash tag, so that everything works in a cluster: lock:{name}, rl:{id}, and so
-// on. A name or id must not contain "}".
+// on. Any name works: among shards, keys whose tag would be empty get another.
 //
 // Each limiter, session store and cache has a name, which is part of its keys. [Options].Prefix separates applications.
 //
@@ -103,6 +103,7 @@ type Client struct {
 	capacity capacity
 	local    *localCounts
 	wakeups  *wakeups
+	slots    slots
 }
 
 // New returns a client over rdb. The caller closes rdb.
@@ -244,7 +245,11 @@ func (c *Client) send(ctx context.Context, f scripts.Function, write *safecall.S
 	}
 	cmd = append(cmd, len(keys))
 	for _, k := range keys {
-		cmd = append(cmd, c.Key(k))
+		name, err := c.locate(ctx, f.Name, k)
+		if err != nil {
+			return nil, err
+		}
+		cmd = append(cmd, name)
 	}
 	cmd = appendArgs(cmd, f.Args, args)
 	var v any
@@ -334,13 +339,4 @@ func (r *reply) str() string {
 		r.fail("not a string")
 	}
 	return s
-}
-
-// tagged returns a key whose cluster slot follows from the id.
-func tagged(prefix, id string, parts ...string) string {
-	key := prefix + ":{" + id + "}"
-	for _, p := range parts {
-		key += ":" + p
-	}
-	return key
 }

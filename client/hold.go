@@ -48,7 +48,7 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	err = freeWithRetries(ctx, func(ctx context.Context) (_ bool, err error) {
+	_, _, err = untilAnswered(ctx, func(ctx context.Context) (_ bool, err error) {
 		s, err = h.account.settle(ctx, h.id, amount, time.Since(h.attempted).Milliseconds())
 		return true, err
 	})

@@ -4,13 +4,25 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
 )
 
 // Key returns the name that a key or channel of this client has on the server, for use with [Client.Redis].
+// Only for the value of [Client.FencedSet] under a name without a usable hash tag, such as "", does it ask the server.
 func (c *Client) Key(key string) string {
+	if !strings.HasPrefix(key, "fenced:{") {
+		return c.prefixed(key)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	name, _ := c.locate(ctx, "fenced_set", key) // without a reply, the caller's own command fails too
+	return name
+}
+
+func (c *Client) prefixed(key string) string {
 	if c.opts.Prefix == "" || strings.HasSuffix(c.opts.Prefix, ":") {
 		return c.opts.Prefix + key
 	}

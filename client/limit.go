@@ -173,8 +173,17 @@ func (l *Limiter) Reset(ctx context.Context, id string) error {
 	for _, limit := range []Limit{FixedWindow{}, SlidingLog{}, SlidingCounter{}, TokenBucket{}, GCRA{}} {
 		keys = append(keys, l.key(limit, id))
 	}
-	_, err := l.c.Call(ctx, "rl_reset", slices.Compact(keys))
-	return err
+	keys = slices.Compact(keys)
+	size := len(keys)
+	if slices.ContainsFunc(keys, func(key string) bool { return slotOf(l.c.prefixed(key)) != slotOf(l.c.prefixed(keys[0])) }) {
+		size = 1 // without a usable hash tag, each algorithm has its own slot
+	}
+	for batch := range slices.Chunk(keys, size) {
+		if _, err := l.c.Call(ctx, "rl_reset", batch); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AtMost takes as many units as a GCRA limit has now, up to most, and returns how many.

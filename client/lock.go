@@ -103,24 +103,25 @@ func (l *Lock) Release(ctx context.Context) error {
 	case <-l.done: // some kinds would be acquired again by a renewal that arrives after the release
 	case <-time.After(time.Second):
 	}
-	return freeWithRetries(ctx, l.free)
+	held, mayHaveRun, err := untilAnswered(ctx, l.free)
+	if err == nil && !held && !mayHaveRun {
+		return ErrLost
+	}
+	return err
 }
 
-// freeWithRetries repeats free until the server replies or ctx ends. It returns ErrLost if the lease was not held any more.
-func freeWithRetries(ctx context.Context, free func(ctx context.Context) (held bool, err error)) error {
-	for mayHaveRun := false; ; {
-		held, err := free(ctx)
-		if err == nil && !held && !mayHaveRun {
-			return ErrLost
-		}
-		if !isOutage(err) || errors.Is(err, redis.ErrClosed) || !ctxtime.Sleep(ctx, releasePause) {
-			return err
+// untilAnswered repeats a request through an outage or a full pool, until ctx ends. mayHaveRun reports that a reply was lost.
+func untilAnswered(ctx context.Context, request func(ctx context.Context) (bool, error)) (ok, mayHaveRun bool, err error) {
+	for {
+		ok, err = request(ctx)
+		if !isOutage(err) && !isPoolFull(err) || errors.Is(err, redis.ErrClosed) || !ctxtime.Sleep(ctx, releasePause) {
+			return ok, mayHaveRun, err
 		}
 		mayHaveRun = mayHaveRun || errors.Is(err, ErrUnknownOutcome)
 	}
 }
 
-// releaseTimeout is how long a release is retried.
+// releaseTimeout is how long a release is repeated.
 const releaseTimeout = 5 * time.Second
 
 // releasePause is the time between two attempts of a release.
@@ -137,7 +138,7 @@ func (l *Lock) hold(ctx context.Context, o LockOptions, start time.Time, err err
 		err = ErrLost
 	}
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, o)
 		return nil, 0, err
 	}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -214,10 +215,24 @@ func (w *listener) acquire(ctx context.Context, o LockOptions, try attempt) (*Lo
 }
 
 // giveBack frees a lock that may be held although the reply to its acquisition did not arrive.
-func giveBack(ctx context.Context, free func(ctx context.Context) (bool, error)) {
+func giveBack(ctx context.Context, free func(ctx context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	free(ctx) // if this fails, too, the TTL does it
+	_, err := free(ctx) // if this fails, too, the TTL does it
+	return err
+}
+
+// abandon gives back a lock whose acquisition has failed. If the pool is busy, that continues in the background. It does not with
+// a fixed token, which the owner's next acquisition shares.
+func (l *Lock) abandon(ctx context.Context, o LockOptions) {
+	err := giveBack(ctx, l.free)
+	if o.Token == "" && (isPoolFull(err) || errors.Is(err, context.DeadlineExceeded)) {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+			defer cancel()
+			untilAnswered(ctx, l.free)
+		}()
+	}
 }
 
 // do runs f under an acquired lock.

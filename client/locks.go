@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -74,7 +75,7 @@ func (m *RWMutex) try(ctx context.Context, mode, token string, book time.Duratio
 	}
 	r, err := m.c.array(ctx, 2, name, m.keys, args...)
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, m.o)
 		return nil, 0, err
 	}
 	held := r.int() == 1
@@ -123,7 +124,7 @@ func (m *FairMutex) Lock(ctx context.Context) (*Lock, error) {
 		}
 		r, err := m.c.array(ctx, 2, "fairlock_acquire", m.keys, token, ms(m.o.TTL), ms(4*m.o.MaxWait))
 		if err != nil {
-			giveBack(ctx, l.free)
+			l.abandon(ctx, m.o)
 			return nil, 0, err
 		}
 		ok := r.int() == 1
@@ -216,6 +217,8 @@ type Election struct {
 	keys []string // leader, epoch
 	o    LockOptions
 	meta string
+	turn chan struct{} // held during an attempt, so that one attempt cannot resign what another has won
+	term *Lock         // the last leadership; guarded by turn
 }
 
 // NewElection returns the election of that name. o.Token names this candidate. While it leads, others can
@@ -223,7 +226,7 @@ type Election struct {
 func NewElection(c *Client, name, meta string, o LockOptions) *Election {
 	o.Token = o.token()
 	return &Election{c: c, keys: []string{tagged("leader", name), tagged("leader", name, "epoch")},
-		o: o.withDefaults(), meta: meta}
+		o: o.withDefaults(), meta: meta, turn: make(chan struct{}, 1)}
 }
 
 // Leader describes the present leader.
@@ -236,28 +239,48 @@ type Leader struct {
 // ends with the leadership. While another candidate leads, observe (if not nil) is called with it.
 func (e *Election) Campaign(ctx context.Context, observe func(Leader)) (*Lock, error) {
 	return e.c.wait(ctx, e.o, "", func(ctx context.Context) (*Lock, time.Duration, error) {
-		start := time.Now()
-		r, err := e.c.array(ctx, 5, "leader_campaign", e.keys, e.o.Token, ms(e.o.TTL), e.meta)
-		if err != nil {
-			return nil, 0, err
+		var other Leader
+		l, ttl, err := e.try(ctx, &other)
+		if observe != nil && errors.Is(err, ErrTaken) {
+			observe(other)
 		}
-		ok, epoch, id, ttl, meta := r.int() == 1, r.int(), r.str(), r.ms(), r.str()
-		if !ok {
-			if observe != nil {
-				observe(Leader{ID: id, Meta: meta, Epoch: epoch})
-			}
-			return nil, ttl, ErrTaken
-		}
-		l := &Lock{token: e.o.Token, fence: epoch,
-			renew: func(ctx context.Context) (bool, error) {
-				r, err := e.c.array(ctx, 5, "leader_campaign", e.keys, e.o.Token, ms(e.o.TTL), e.meta)
-				return err == nil && r.int() == 1 && r.int() == epoch, err // a new epoch: it was lost in between
-			},
-			free: func(ctx context.Context) (bool, error) {
-				n, err := e.c.integer(ctx, "leader_resign", e.keys, e.o.Token)
-				return n == 1, err
-			},
-		}
-		return l.hold(ctx, e.o, start, r.err)
+		return l, ttl, err
 	})
+}
+
+// try campaigns once. With ErrTaken it sets other to the leader.
+func (e *Election) try(ctx context.Context, other *Leader) (*Lock, time.Duration, error) {
+	select {
+	case e.turn <- struct{}{}:
+		defer func() { <-e.turn }()
+	case <-ctx.Done():
+		return nil, 0, ctx.Err()
+	}
+	resign := func(ctx context.Context) (bool, error) {
+		n, err := e.c.integer(ctx, "leader_resign", e.keys, e.o.Token)
+		return n == 1, err
+	}
+	start := time.Now()
+	r, err := e.c.array(ctx, 5, "leader_campaign", e.keys, e.o.Token, ms(e.o.TTL), e.meta)
+	if err != nil {
+		if ctx.Err() != nil && (e.term == nil || e.term.ctx.Err() != nil) { // it may have won, and has no earlier term to keep
+			giveBack(ctx, resign)
+		}
+		return nil, 0, err
+	}
+	ok, epoch, id, ttl, meta := r.int() == 1, r.int(), r.str(), r.ms(), r.str()
+	if !ok {
+		*other = Leader{ID: id, Meta: meta, Epoch: epoch}
+		return nil, ttl, ErrTaken
+	}
+	l := &Lock{token: e.o.Token, fence: epoch, free: resign,
+		renew: func(ctx context.Context) (bool, error) {
+			r, err := e.c.array(ctx, 5, "leader_campaign", e.keys, e.o.Token, ms(e.o.TTL), e.meta)
+			return err == nil && r.int() == 1 && r.int() == epoch, err // a new epoch: it was lost in between
+		},
+	}
+	if l, _, err = l.hold(ctx, e.o, start, r.err); err == nil {
+		e.term = l
+	}
+	return l, 0, err
 }

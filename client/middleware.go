@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -113,13 +113,18 @@ func (m LimitHTTP) warnIfShared() {
 	}
 }
 
-// ClientKey returns the id under which to limit an IP address, which may have a port: an IPv4 address itself, and for
-// IPv6 its /64 network, because one subscriber has all of that. Any other text is returned as it is.
+// ClientKey returns the id under which to limit an IP address: an IPv4 address itself, and for IPv6 its /64 network, because one
+// subscriber has all of that. It ignores a port, brackets, a zone and surrounding spaces. Any other text is returned as it is.
 func ClientKey(address string) string {
-	if host, _, err := net.SplitHostPort(address); err == nil {
-		address = host
+	host := strings.Trim(address, " \t")
+	if rest, ok := strings.CutPrefix(host, "["); ok {
+		host, _, _ = strings.Cut(rest, "]")
 	}
-	ip, err := netip.ParseAddr(address)
+	host, _, _ = strings.Cut(host, "%")
+	ip, err := netip.ParseAddr(host)
+	if port := strings.LastIndexByte(host, ':'); err != nil && port >= 0 {
+		ip, err = netip.ParseAddr(host[:port])
+	}
 	if err != nil {
 		return address
 	}

@@ -57,7 +57,7 @@ func (m *Mutex) try(ctx context.Context, token string) (*Lock, time.Duration, er
 	}
 	r, err := m.c.array(ctx, 3, "lock_acquire", keys, token, ms(m.o.TTL))
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, m.o)
 		return nil, 0, err
 	}
 	ok := r.int() == 1
@@ -89,7 +89,7 @@ func (m *Mutex) Force(ctx context.Context) (l *Lock, previous string, err error)
 	start, l := time.Now(), m.handle(m.o.token())
 	r, err := m.c.array(ctx, 2, "lock_force", []string{m.key, m.fence, m.channel}, l.token, ms(m.o.TTL))
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, m.o)
 		return nil, "", err
 	}
 	l.fence, previous = r.int(), r.str()
@@ -165,7 +165,7 @@ func (m *MultiMutex) try(ctx context.Context, token string) (*Lock, time.Duratio
 	}
 	r, err := m.c.array(ctx, 3, "lock_acquire_many", m.keys, token, ms(m.o.TTL))
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, m.o)
 		return nil, 0, err
 	}
 	ok := r.int() == 1

@@ -79,7 +79,7 @@ func (s *Semaphore) try(ctx context.Context, weight int64, token string, heartbe
 	}
 	r, err := s.c.array(ctx, 3, "sem_acquire", s.keys[:5], token, s.max, weight, ms(s.o.TTL), ms(heartbeat))
 	if err != nil {
-		giveBack(ctx, l.free)
+		l.abandon(ctx, s.o)
 		return nil, 0, err
 	}
 	ok := r.int() == 1

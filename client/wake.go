@@ -25,7 +25,7 @@ type subscription struct {
 // A listener gives one waiter the messages of a channel.
 type listener struct {
 	c       *Client
-	channel string // on the server
+	channel string
 	name    string // what a message must contain
 	sub     *subscription
 	woken   chan struct{}
@@ -34,7 +34,7 @@ type listener struct {
 // newListener returns a listener that must be closed. With an id, it is woken only by messages that have the id between two spaces.
 // Create it before the first attempt, so that it misses no message. It needs no connection until it listens.
 func (c *Client) newListener(channel, id string) *listener {
-	w := &listener{c: c, channel: c.Key(channel), woken: make(chan struct{}, 1)}
+	w := &listener{c: c, channel: channel, woken: make(chan struct{}, 1)}
 	if id != "" {
 		w.name = " " + id + " "
 	}
@@ -80,6 +80,10 @@ func (w *listener) close() {
 
 // receive wakes the waiters until ctx ends. The server's confirmation wakes all, because they have missed the messages before it.
 func (c *Client) receive(ctx context.Context, channel string, s *subscription) {
+	channel, err := c.locate(ctx, "lock_release", channel)
+	if err != nil {
+		return
+	}
 	sub := c.rdb.SSubscribe(ctx, channel)
 	defer sub.Close()
 	for in := sub.ChannelWithSubscriptions(); ; {

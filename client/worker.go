@@ -286,7 +286,11 @@ func (w *Worker) report(j Job, outcome jobOutcome) (err error) {
 // listen wakes the worker at each entry of the wake stream. It reads on from the last entry, so it misses none between two reads.
 func (w *Worker) listen(ctx context.Context) {
 	for last := "0"; ctx.Err() == nil; {
-		streams, err := w.q.c.rdb.XRead(ctx, &redis.XReadArgs{Streams: []string{w.q.c.Key(w.q.wake), last}, Block: wakeBlock}).Result()
+		var streams []redis.XStream
+		wake, err := w.q.c.locate(ctx, "queue_add", w.q.wake)
+		if err == nil {
+			streams, err = w.q.c.rdb.XRead(ctx, &redis.XReadArgs{Streams: []string{wake, last}, Block: wakeBlock}).Result()
+		}
 		switch {
 		case err == nil && len(streams) > 0 && len(streams[0].Messages) > 0:
 			last = streams[0].Messages[len(streams[0].Messages)-1].ID

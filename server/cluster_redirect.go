@@ -1,7 +1,9 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/engine"
@@ -15,7 +17,8 @@ import (
 // Which node of a cluster runs a command. Only the leader writes. What a client sees elsewhere depends on the client:
 //
 //   - One that knows clusters is told the leader's address by MOVED, or by CLUSTERDOWN that there is no leader. After
-//     READONLY its reads run on a follower. Commands with keys of several slots are refused, as in Redis.
+//     READONLY its reads run on a follower. Commands with keys of several slots are refused, as in Redis, unless
+//     they all have the empty hash tag {}: those of a pattern with an empty name, which other clients of the group use too.
 //   - To every other client the cluster is one server. Its connection is relayed to the leader (cluster_proxy.go).
 //
 // Which clients know clusters? Only the connection itself can prove it, by READONLY, READWRITE, ASKING, CLUSTER SLOTS or
@@ -98,6 +101,8 @@ func (rt *router) redirect(x *command.Ctx) error {
 	slot, flags := rt.slotOf(x.Spec, x.Args), x.Spec.CallFlags(x.Args)
 	if x.Spec == rt.specs.exec {
 		slot, flags = rt.slotOfAll(c.Tx.Queued), c.Tx.Flags
+	} else if slot == crossSlot && rt.haveEmptyTags(x.Args) {
+		slot = int(engine.Slot(x.Args[rt.refs[0].Arg]))
 	}
 	if slot == crossSlot {
 		return errCrossSlot
@@ -134,6 +139,8 @@ func (rt *router) redirectCall(c *conn, x *command.Ctx) error {
 	switch {
 	case slot == noSlot:
 		return nil
+	case slot != c.slot && c.slot != noSlot && (rt.member.leads || c.ReadOnly) && rt.haveEmptyTags(x.Args):
+		return nil
 	case slot == crossSlot, !rt.member.leads && !c.ReadOnly:
 		return errNotLocal
 	case c.slot == noSlot && !rt.member.leads && !rt.member.fresh(rt.config.ReplicaMaxLag): // the script declared no keys
@@ -146,6 +153,15 @@ func (rt *router) redirectCall(c *conn, x *command.Ctx) error {
 		return errOtherSlot
 	}
 	return nil
+}
+
+// haveEmptyTags reports whether all keys that slotOf has just found begin their hash tag with {}. Among shards that does not help:
+// their own router has refused the command by then.
+func (rt *router) haveEmptyTags(args [][]byte) bool {
+	return len(rt.refs) > 0 && !slices.ContainsFunc(rt.refs, func(r command.KeyRef) bool {
+		_, rest, _ := bytes.Cut(args[r.Arg], []byte("{"))
+		return !bytes.HasPrefix(rest, []byte("}"))
+	})
 }
 
 // crossSlot stands for keys of several slots.

@@ -35,7 +35,7 @@ WITHOUT_ASYNCIO = [
 def write_synchronous() -> None:
     modules = ["_guard", "board", "cache", "client", "gate", "limiter", "mutex", "sessions"]
     modules += ["_library", "_locker", "_release", "_wake", "election", "queue", "semaphore", "worker"]
-    modules += ["_budget", "_waiters", "account", "balance"]
+    modules += ["_budget", "_idempotent", "_slots", "_waiters", "account", "balance"]
     files = {package / f"asyncio/{name}.py": package / f"{name}.py" for name in modules}
     files[here / "tests/test_asyncio.py"] = here / "tests/test_threads.py"
     for source, target in files.items():

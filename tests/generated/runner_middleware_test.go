@@ -25,9 +25,17 @@ func middlewareOperations() map[string]operation {
 			}
 			return m.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), nil
 		}),
+		"connect.clientKey": op(func(_ context.Context, _ *app, c struct{ Of []string }) (any, error) {
+			for i, address := range c.Of {
+				c.Of[i] = client.ClientKey(address)
+			}
+			return c.Of, nil
+		}),
 		"middleware.request": op(func(_ context.Context, h http.Handler, c struct{ From string }) (any, error) {
 			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
-			r.RemoteAddr = net.JoinHostPort(c.From, "1234")
+			if r.RemoteAddr = c.From; net.ParseIP(c.From) != nil {
+				r.RemoteAddr = net.JoinHostPort(c.From, "1234")
+			}
 			h.ServeHTTP(w, r)
 			return object{"status": w.Code, "remaining": w.Header().Get("RateLimit-Remaining"), "retry": w.Header().Get("Retry-After")}, nil
 		}),

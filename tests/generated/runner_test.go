@@ -93,7 +93,7 @@ func goRunner(owner *testing.T, addr string) runner {
 	}
 	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), queueOperations(),
 		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations(), callIDOperations(),
-		accountOperations()} {
+		accountOperations(), idempotentOperations()} {
 		maps.Copy(operations, area)
 	}
 	objects := map[string]any{"": rdb}
@@ -117,6 +117,9 @@ func goRunner(owner *testing.T, addr string) runner {
 
 // errorClass returns the name that an error has in the other clients.
 func errorClass(err error) string {
+	if errors.Is(err, client.ErrNotStored) { // it may be ErrLost too
+		return "NotStoredError: "
+	}
 	classes := map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict,
 		"SettledError": client.ErrSettled}
 	for class, kind := range classes {

@@ -9,6 +9,7 @@ package generated
 //	app = connect {"address": "$slow"} reaches the server through a proxy that passes 125 calls a second
 //	app = connect {"address": "$hangup"} makes one for a proxy without a server, which closes every connection
 //	app = connect {"address": "$rival"} before each of its lb_create, a rival makes lb:{g}:raced with competition ranks and a cap of 100
+//	app = connect {"address": "$lossy"} loses the first reply to each idem_complete
 //	app = connect {"pool": 10}        limits the driver to so many requests at once; "driverTimeout" sets its own timeout in ms
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
 //	login.take {"id": "7"} => {"allowed": true}
@@ -39,6 +40,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -146,6 +148,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
 				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
 				p.results["slow"] = slowServer(t, rdb.Options().Addr)
+				p.results["lossy"] = lossyServer(t, rdb.Options().Addr)
 				p.results["rival"], p.results["faulty"] = rivalServer(t, rdb), faultyServer(t, rdb)
 				p.results["server"], p.results["hangup"] = rdb.Options().Addr, hangupServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
@@ -202,6 +205,20 @@ func rivalServer(t *testing.T, rdb *redis.Client) string {
 		if bytes.HasPrefix(line, []byte("lb_create")) {
 			rdb.FCall(t.Context(), "lb_create", []string{"lb:{g}:raced", "lb:{g}:raced:info"}, "desc", "competition", "name", 100)
 		}
+	}}).Addr
+}
+
+// lossyServer returns the address of a proxy that cuts the connection instead of passing on the first reply to a completion.
+func lossyServer(t *testing.T, addr string) string {
+	var tokens sync.Map
+	return tcpproxy.Start(t, addr, tcpproxy.Options{Exchange: func(command []string, send func() []byte) []byte {
+		reply := send()
+		if len(command) > 4 && strings.HasPrefix(command[1], "idem_complete") {
+			if _, seen := tokens.LoadOrStore(command[4], true); !seen {
+				return nil
+			}
+		}
+		return reply
 	}}).Addr
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Functions that end, renew or hand out what is stored work above maxmemory. All other writers are refused.
 func TestContractAtMaxmemory(t *testing.T) {
-	drains := regexp.MustCompile(`_(release|extend|refresh|renew|resign|cancel|abort|abandon|commit|settle|refund|reset|n?ack|reap|` +
+	drains := regexp.MustCompile(`_(release|extend|refresh|renew|resign|cancel|abort|abandon|commit|complete|settle|refund|reset|n?ack|reap|` +
 		`invalidate|remove|trim|destroy|retire|pop|down)(_many|_all)?$|^queue_(lease|claim|retry|redrive|cap_dead)$|^cache_wb_take$|` +
 		`^sess_(get|read|touch|list|count)$`)
 	functions(t, func(t *testing.T, c *caller, fn scripts.Function, e example) {

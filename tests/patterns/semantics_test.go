@@ -145,8 +145,8 @@ func TestIdempotencyStates(t *testing.T) {
 		c.want("[done 0 200 body]", "idem_begin", k, "t3", "p", 60000)
 		c.want("[started 0  ]", "idem_begin", keys("j:{a}"), "t1", "p", 5)
 		c.pass(7)
-		c.want("0", "idem_complete", keys("j:{a}"), "t1", "200", "late", 1000)
 		c.want("[started 0  ]", "idem_begin", keys("j:{a}"), "t2", "p", 60000)
+		c.want("0", "idem_complete", keys("j:{a}"), "t1", "200", "late", 1000)
 		c.want("1", "idem_abort", keys("j:{a}"), "t2")
 	})
 }

@@ -1,6 +1,6 @@
 /** What budgets and prepaid balances share: holds and their settlement. */
 import { ConflictError, LostError } from './errors.js';
-import { freeWithRetries, Locker, RELEASE_TIMEOUT, within, type Lock } from './lock.js';
+import { Locker, RELEASE_TIMEOUT, untilAnswered, within, type Lock } from './lock.js';
 
 const DEFAULT_TTL = 10_000;
 
@@ -128,11 +128,8 @@ export class Hold {
     const attempted = (this.attempted ??= performance.now());
     this.used = amount;
     await this.stopRenewing();
-    let reply!: SettleReply;
-    await freeWithRetries(async () => {
-      reply = await this.calls.settle(this.id, amount, { elapsed: Math.floor(performance.now() - attempted) });
-      return 'released';
-    });
+    const request = () => this.calls.settle(this.id, amount, { elapsed: Math.floor(performance.now() - attempted) });
+    const { reply } = await untilAnswered(request, RELEASE_TIMEOUT);
     const settled = settlement(this.id, reply);
     [this.settled, this.used] = [settled, amount];
     return settled;

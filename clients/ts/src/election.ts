@@ -1,6 +1,6 @@
 import type { Lock as Functions } from './functions.js';
 import { tagged } from './keys.js';
-import { Locker, randomToken, type Lock, type WaitOptions } from './lock.js';
+import { Locker, Owner, randomToken, type Lock, type WaitOptions } from './lock.js';
 
 export interface ElectionOptions {
   /** Names this candidate, and must be unique: random by default. */
@@ -26,6 +26,7 @@ export interface CampaignOptions extends WaitOptions {
 export class Election {
   readonly id: string;
   private readonly key: string;
+  private readonly owner: Owner;
   private readonly meta: string;
   private readonly ttl: number;
 
@@ -36,6 +37,7 @@ export class Election {
     { id, meta = '', ttl = 10_000 }: ElectionOptions = {},
   ) {
     this.id = id || randomToken();
+    this.owner = new Owner(this.id);
     this.key = tagged('leader', name);
     this.meta = meta;
     this.ttl = ttl;
@@ -67,6 +69,6 @@ export class Election {
       },
       release: async () => (await functions.leaderResign(candidate)) === 'resigned',
     };
-    return new Locker(name, ttl, calls, id);
+    return new Locker(name, ttl, calls, this.owner);
   }
 }

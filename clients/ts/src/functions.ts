@@ -25,6 +25,7 @@ const idempotent: string[] = [
   'sess_read',
   'sess_touch',
   'cache_renew',
+  'idem_extend',
   'queue_extend',
 ];
 
@@ -4082,8 +4083,10 @@ export class Util {
     token: string;
     /** digest of method, path and body, which detects reuse of the key for another request */
     fingerprint: string;
-    /** ms: time the attempt may take */
+    /** ms: the attempt's lease, after which another attempt may start; idem_extend renews it */
     lock: number;
+    /** ms: how long after its lease the attempt can still complete; 0 if idem_complete gets the fingerprint; default 86400000 */
+    keep?: number;
   }): Promise<{
     /** started: proceed; in_flight: another attempt is running; mismatch: other fingerprint */
     state: 'started' | 'in_flight' | 'done' | 'mismatch';
@@ -4094,7 +4097,7 @@ export class Util {
     /** with done: the stored response */
     body: string;
   }> {
-    const reply = await this.call('idem_begin', [text(o.record)], [text(o.token), text(o.fingerprint), durationText(o.lock)], false, true);
+    const reply = await this.call('idem_begin', [text(o.record)], [text(o.token), text(o.fingerprint), durationText(o.lock), ...upTo([['keep', o.keep == null ? undefined : durationText(o.keep), '86400000']])], false, true);
     const r = new Reader(reply);
     return {
       state: r.text() as 'started' | 'in_flight' | 'done' | 'mismatch',
@@ -4105,8 +4108,8 @@ export class Util {
   }
 
   /**
-   * Store the response for an idempotency key, so that duplicate requests receive it.
-   * @returns also true on a retry by the same attempt; false: the attempt no longer holds the key
+   * Store the response for an idempotency key, so that duplicate requests receive it, also after the lease has ended.
+   * @returns also true on a retry by the same attempt; false: another attempt has started, or there is no record
    */
   async idemComplete(o: {
     /** as in idem_begin */
@@ -4119,8 +4122,27 @@ export class Util {
     body: string;
     /** ms: TTL of the stored response */
     ttl: number;
+    /** as in idem_begin; with it the response is also stored if the record has expired or was evicted */
+    fingerprint?: string;
   }): Promise<boolean> {
-    const reply = await this.call('idem_complete', [text(o.record)], [text(o.token), text(o.status), text(o.body), durationText(o.ttl)], false, true);
+    const reply = await this.call('idem_complete', [text(o.record)], [text(o.token), text(o.status), text(o.body), durationText(o.ttl), ...upTo([['fingerprint', o.fingerprint]])], false, true);
+    const r = new Reader(reply);
+    return r.bool();
+  }
+
+  /**
+   * Renew the lease of an attempt on an idempotency key, unless another attempt has started.
+   * @returns false: the attempt has ended, its record has expired, or another attempt has started
+   */
+  async idemExtend(o: {
+    /** as in idem_begin */
+    record: string;
+    /** as in idem_begin */
+    token: string;
+    /** ms: the new lease, counted from now; never shortens the current one */
+    lock: number;
+  }): Promise<boolean> {
+    const reply = await this.call('idem_extend', [text(o.record)], [text(o.token), durationText(o.lock)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -5118,7 +5140,8 @@ end
 -- The waiters of a semaphore. Besides their queue there is the hash wants, of waiter to weight, with the waiter's max as its note.
 -- A call is granted if its permits and those of all waiters ahead of it are free, so it never delays one of them.
 --
--- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights tells them until when it has a waiter.
+-- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights holds them back while a waiter needs
+-- several permits. They may overtake other waiters: they have no place in the queue, and would starve as long as it is not empty.
 
 local WAITING = '\\0waiting'
 
@@ -5159,7 +5182,13 @@ local function tidy_waiters(s, now)
   if #dead > 0 then
     redis.call('HDEL', s.wants, unpack(dead))
   end
-  local last = tonumber(redis.call('ZRANGE', s.alive, -1, -1, 'WITHSCORES')[2]) or 0
+  local waiters, last = waiters_ahead(s.queue, s.alive, nil, now), 0
+  local wants = waiters[1] and redis.call('HMGET', s.wants, unpack(waiters))
+  for i = 1, #waiters do
+    if (tonumber(wants[i]) or 1) > 1 then
+      last = math.max(last, redis.call('ZSCORE', s.alive, waiters[i]) + 0)
+    end
+  end
   if last > now then
     redis.call('HSET', s.weights, WAITING, int(last))
     outlive(s.weights, last)
@@ -11437,7 +11466,7 @@ redis.register_function{
 `,
   },
   'util': {
-    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'once', 'queue_ack', 'queue_add', 'queue_cap_dead', 'queue_claim', 'queue_dead', 'queue_extend', 'queue_inspect', 'queue_lease', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'queue_retry', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
+    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'idem_extend', 'once', 'queue_ack', 'queue_add', 'queue_cap_dead', 'queue_claim', 'queue_dead', 'queue_extend', 'queue_inspect', 'queue_lease', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'queue_retry', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
     source: `#!lua name=util
 -- @library util
 -- @purpose Idempotency keys, a reliable queue, ids, deduplication, counters, stock reservation.
@@ -11561,6 +11590,18 @@ end
 -- midnight, and has not changed an option.
 local function ends_with(duration, left)
   return math.abs(duration - left) < math.min(duration / 100, 2000)
+end
+
+-- The lease of an attempt at an idempotent request. Its record outlives it by the ms in the field keep, so that a late completion
+-- finds its token and fingerprint. Without that field, as in earlier releases, the lease is the record's TTL.
+
+-- lease_left returns the ms until the lease ends. They are negative after that.
+local function lease_left(record, keep)
+  return redis.call('PTTL', record) - (tonumber(keep) or 0)
+end
+
+local function set_lease(record, lock, keep)
+  redis.call('PEXPIRE', record, int(lock + (tonumber(keep) or 0)))
 end
 
 -- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
@@ -12464,12 +12505,13 @@ end),
 -- @key record (hash) named after the request's idempotency key
 -- @arg token (string) a random token that identifies this attempt
 -- @arg fingerprint (string) digest of method, path and body, which detects reuse of the key for another request
--- @arg lock (ms) time the attempt may take
+-- @arg lock (ms) the attempt's lease, after which another attempt may start; idem_extend renews it
+-- @arg [keep=86400000] (ms) how long after its lease the attempt can still complete; 0 if idem_complete gets the fingerprint
 -- @reply state (started|in_flight|done|mismatch) started: proceed; in_flight: another attempt is running; mismatch: other fingerprint
 -- @reply retry (ms) with in_flight: time to wait before retrying
 -- @reply status (string) with done: the stored status
 -- @reply body (string) with done: the stored response
--- @change A new lock applies to new attempts.
+-- @change A new lock or keep applies to new attempts.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -12479,61 +12521,105 @@ redis.register_function{
   description = "Claim an idempotency key for a request. A duplicate request gets the stored response, or the state in_flight.",
   flags = {},
   callback = part('idem_begin', function(KEYS, ARGV)
-if #KEYS ~= 1 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL idem_begin 1 record token fingerprint lock') end
+if #KEYS ~= 1 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL idem_begin 1 record token fingerprint lock [keep]') end
 
 local record, token, print, lock = KEYS[1], ARGV[1], ARGV[2], whole(ARGV[3], 1, MAX_MS)
+local keep = whole(ARGV[4] or 86400000, 0, MAX_MS)
 local bad = needs_text(token, 'token') or needs(print, 'fingerprint is missing')
-  or needs_ms(lock, 'lock')
+  or needs_ms(lock, 'lock') or needs(keep, 'keep must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
-local r = redis.call('HMGET', record, 'state', 'token', 'print', 'status', 'body')
-if not r[1] then
-  redis.call('HSET', record, 'state', 'started', 'token', token, 'print', print)
-  redis.call('PEXPIRE', record, int(lock))
+local state, holder, first_print, status, body, kept =
+  unpack(redis.call('HMGET', record, 'state', 'token', 'print', 'status', 'body', 'keep'))
+local left = state == 'started' and lease_left(record, kept)
+if not state or left and left < 0 then
+  redis.call('HSET', record, 'state', 'started', 'token', token, 'print', print, 'keep', int(keep))
+  set_lease(record, lock, keep)
   protect(record)
   return {'started', 0, '', ''}
-elseif r[3] ~= print then
+elseif first_print ~= print then
   return {'mismatch', 0, '', ''}
-elseif r[1] == 'done' then
-  return {'done', 0, r[4], r[5]}
-elseif r[2] == token then
+elseif state == 'done' then
+  return {'done', 0, status, body}
+elseif holder == token then
   return {'started', 0, '', ''}
 end
-return {'in_flight', redis.call('PTTL', record) + 1, '', ''}
+return {'in_flight', left + 1, '', ''}
 end),
 }
 
 -- @name idem_complete
--- @purpose Store the response for an idempotency key, so that duplicate requests receive it.
+-- @purpose Store the response for an idempotency key, so that duplicate requests receive it, also after the lease has ended.
 -- @key record (hash) as in idem_begin
 -- @arg token (string) as in idem_begin
 -- @arg status (string) such as the HTTP status
 -- @arg body (string) the response
 -- @arg ttl (ms) TTL of the stored response
--- @reply kept (bool) also true on a retry by the same attempt; false: the attempt no longer holds the key
+-- @arg [fingerprint] (string) as in idem_begin; with it the response is also stored if the record has expired or was evicted
+-- @reply kept (bool) also true on a retry by the same attempt; false: another attempt has started, or there is no record
 -- @change A new ttl applies to answers that are kept from then on.
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL idem_complete 1 idem:{order-5} try-1 201 {} 86400000
 redis.register_function{
   function_name = 'idem_complete',
-  description = "Store the response for an idempotency key, so that duplicate requests receive it.",
-  flags = {},
+  description = "Store the response for an idempotency key, so that duplicate requests receive it, also after the lease has ended.",
+  flags = {'allow-oom'},
   callback = part('idem_complete', function(KEYS, ARGV)
-if #KEYS ~= 1 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL idem_complete 1 record token status body ttl') end
+if #KEYS ~= 1 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL idem_complete 1 record token status body ttl [fingerprint]') end
 
-local record, token, status, body, ttl = KEYS[1], ARGV[1], ARGV[2], ARGV[3], whole(ARGV[4], 1, MAX_MS)
+local record, token, status, body, ttl, print = KEYS[1], ARGV[1], ARGV[2], ARGV[3], whole(ARGV[4], 1, MAX_MS), ARGV[5]
 local bad = needs_text(token, 'token') or needs(status and body, 'status and body are missing')
   or needs_ms(ttl, 'ttl')
 if bad then return bad end
 
-local r = redis.call('HMGET', record, 'state', 'token')
-if r[2] ~= token then
+local state, holder = unpack(redis.call('HMGET', record, 'state', 'token'))
+if not state and print then
+  redis.call('HSET', record, 'token', token, 'print', print)
+elseif holder ~= token then
   return 0
-elseif r[1] == 'started' then
-  redis.call('HSET', record, 'state', 'done', 'status', status, 'body', body)
-  redis.call('PEXPIRE', record, int(ttl))
+elseif state == 'done' then
+  return 1
+end
+redis.call('HSET', record, 'state', 'done', 'status', status, 'body', body)
+redis.call('HDEL', record, 'keep')
+redis.call('PEXPIRE', record, int(ttl))
+protect(record)
+return 1
+end),
+}
+
+-- @name idem_extend
+-- @purpose Renew the lease of an attempt on an idempotency key, unless another attempt has started.
+-- @key record (hash) as in idem_begin
+-- @arg token (string) as in idem_begin
+-- @arg lock (ms) the new lease, counted from now; never shortens the current one
+-- @reply held (bool) false: the attempt has ended, its record has expired, or another attempt has started
+-- @change A new lock applies from this call on.
+-- @complexity O(1)
+-- @flags allow-oom
+-- @idempotent
+-- @since 0.8.0
+-- @example FCALL idem_begin 1 idem:{order-5} try-1 ab12 30000
+-- @example FCALL idem_extend 1 idem:{order-5} try-1 30000
+redis.register_function{
+  function_name = 'idem_extend',
+  description = "Renew the lease of an attempt on an idempotency key, unless another attempt has started.",
+  flags = {'allow-oom'},
+  callback = part('idem_extend', function(KEYS, ARGV)
+if #KEYS ~= 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL idem_extend 1 record token lock') end
+
+local record, token, lock = KEYS[1], ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local bad = needs_text(token, 'token') or needs_ms(lock, 'lock')
+if bad then return bad end
+
+local state, holder, keep = unpack(redis.call('HMGET', record, 'state', 'token', 'keep'))
+if state ~= 'started' or holder ~= token then
+  return 0
+end
+if lease_left(record, keep) < lock then
+  set_lease(record, lock, keep)
 end
 return 1
 end),

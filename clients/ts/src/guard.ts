@@ -29,6 +29,8 @@ const dropped = /^outcome unknown/;
 const maxClients = /ERR max number of clients/;
 const is = (kind: RegExp, error: unknown) => error instanceof Error && kind.test(error.message);
 
+export const isQueueFull = (error: unknown): boolean => is(queueFull, error);
+
 const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|NOCALLID|MOVED|ERR max number of) /;
 
 /**

@@ -2,7 +2,7 @@
  * Rate limits and sessions for web servers: `rateLimit` for Express, `fastifyRateLimit` for Fastify, and `sessionStore` for
  * express-session. Nothing here imports these packages; it fits their types.
  */
-import { isIPv6 } from 'node:net';
+import { isIP } from 'node:net';
 import { Guard, isOutage, OverloadedError, refusesWrites } from './guard.js';
 import type { Decision, Limiter } from './index.js';
 import { Log } from './log.js';
@@ -46,11 +46,14 @@ export function headers(d: Decision): Record<string, string> {
 
 /**
  * The id under which to limit an IP address: an IPv4 address itself, and for IPv6 its /64 network, because one subscriber has
- * all of that. Any other text is returned as it is.
+ * all of that. It ignores a port, brackets, a zone and surrounding spaces. Any other text is returned as it is.
  */
 export function clientKey(address: string): string {
-  if (!isIPv6(address)) return address;
-  const canonical = new URL(`http://[${address.split('%')[0]}]`).hostname.slice(1, -1);
+  const host = address.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '');
+  const bare = (host.startsWith('[') ? host.slice(1).split(']')[0]! : host).split('%')[0]!;
+  const ip = [bare, bare.slice(0, Math.max(0, bare.lastIndexOf(':')))].find((text) => isIP(text));
+  if (!ip || isIP(ip) === 4) return ip ?? address;
+  const canonical = new URL(`http://[${ip}]`).hostname.slice(1, -1);
   const [head = [], tail = []] = canonical.split('::').map((part) => part.split(':').filter(Boolean));
   const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
   if (groups.slice(0, 6).join(':') === '0:0:0:0:0:ffff') {

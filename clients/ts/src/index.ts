@@ -5,6 +5,7 @@ import { Cache, type CacheOptions } from './cache.js';
 import { capacity } from './capacity.js';
 import { Election, type ElectionOptions } from './election.js';
 import * as functions from './functions.js';
+import { idempotent, type IdempotentOptions, type IdempotentWork, type StoredResponse } from './idempotent.js';
 import { Limiter, type Limit } from './limiter.js';
 import { Mutex, type MutexOptions } from './lock.js';
 import { Log, type Logger } from './log.js';
@@ -12,6 +13,7 @@ import { Queue } from './queue.js';
 import { connect, load, type RedisClient } from './redis.js';
 import { Semaphore, type SemaphoreOptions } from './semaphore.js';
 import { Sessions, type SessionOptions } from './sessions.js';
+import { Slots } from './slots.js';
 import { Waiters } from './waiters.js';
 
 export interface EvaldOptions {
@@ -59,8 +61,12 @@ export class Evald {
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     this.prefix = start;
     this.waiters = new Waiters(client, start, this.log);
-    const call: functions.Call = (name, keys, ...rest) => send(name, keys.map((key) => start + key), ...rest);
-    call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
+    const slots = new Slots(client, start);
+    const call: functions.Call = (name, keys, ...rest) => {
+      const located = slots.locate(name, keys);
+      return Array.isArray(located) ? send(name, located, ...rest) : located.then((keys) => send(name, keys, ...rest));
+    };
+    call.watch = (name, keys, args, options) => send.watch!(name, slots.asLastLocated(name, keys), args, options);
     this.call = call;
     this.functions = typedCalls(call);
   }
@@ -100,6 +106,19 @@ export class Evald {
     return new Election(this.functions.lock, name, options);
   }
 
+  /**
+   * Runs a request that must take effect once. The first caller with a key runs `work`, and every repeat gets its response.
+   *
+   * Throws TakenError while the first caller is still working, and ConflictError if the key was used with another `fingerprint`, a
+   * digest of the request. If `work` throws, the request may be tried again, so it must throw only if it had no effect.
+   *
+   * The key's lease is renewed while `work` runs. Its response is stored even if the lease was lost, unless another caller has
+   * started. During an outage that is retried for the time of the lease, and at least 5 s. If it fails, NotStoredError has the response.
+   */
+  idempotent(key: string, fingerprint: string, work: IdempotentWork, options?: IdempotentOptions): Promise<StoredResponse> {
+    return idempotent(this.functions.util, key, fingerprint, work, options);
+  }
+
   queue(name: string): Queue {
     return new Queue(this.call, name, this.client, this.prefix, this.log);
   }
@@ -134,6 +153,7 @@ export { Lock } from './lock.js';
 export * from './errors.js';
 export type { HoldOptions, Settlement } from './account.js';
 export type { BalanceOptions, BalanceState } from './balance.js';
+export { NotStoredError, type IdempotentOptions, type IdempotentWork, type StoredResponse } from './idempotent.js';
 export type { BoardOptions, Row } from './board.js';
 export type { CacheOptions, Serializer } from './cache.js';
 export type { CampaignOptions, ElectionOptions, Leader } from './election.js';

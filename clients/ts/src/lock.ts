@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { LostError, TakenError, UnknownOutcomeError } from './errors.js';
 import type { Lock as Functions } from './functions.js';
-import { isOutage } from './guard.js';
+import { isOutage, isQueueFull } from './guard.js';
 import { tagged } from './keys.js';
 
 /** The part of the TTL that a holder relies on. The margin lets it stop first: evald's clock can run a tenth fast. */
@@ -46,22 +46,34 @@ export interface Waiter {
   close(): void;
 }
 
-/** Acquires locks of any kind. Without a fixed `token`, each acquisition draws its own. */
+/** A token that all locks of one owner share, such as a candidate's id. A release frees whichever is held. */
+export class Owner {
+  /** The number of attempts in progress. */
+  attempts = 0;
+  /** The last lock. */
+  lock: Lock | undefined;
+  /** The release after an aborted attempt. The next attempt waits for it. */
+  releasing: Promise<void> | undefined;
+
+  constructor(readonly token: string) {}
+}
+
+/** Acquires locks of any kind. Without an `owner`, each acquisition draws its own token. */
 export class Locker {
   constructor(
     private readonly name: string,
     private readonly ttl: number,
     private readonly calls: LockCalls,
-    private readonly token?: string,
+    private readonly owner?: Owner,
   ) {}
 
   async tryAcquire(): Promise<Lock | null> {
-    const got = await this.attempt(this.token ?? randomToken(), false);
+    const got = await this.attempt(this.owner?.token ?? randomToken(), false);
     return got instanceof Lock ? got : null;
   }
 
   async acquire({ signal, timeout = Infinity }: WaitOptions = {}): Promise<Lock> {
-    const token = this.token ?? randomToken();
+    const token = this.owner?.token ?? randomToken();
     const end = performance.now() + timeout;
     const waiter = this.calls.waiter?.(token);
     let queued = false; // an attempt that fails gives up the place by itself
@@ -99,20 +111,58 @@ export class Locker {
 
   /** One try: the lock, or the ms until the present one frees itself (-1: it does not). */
   private async attempt(token: string, waits: boolean, timeout = Infinity, signal?: AbortSignal): Promise<Lock | number> {
+    const owner = this.owner ?? new Owner(token);
+    if (owner.releasing) await within(owner.releasing, MAX_TIMER, () => new LostError('the last release has not ended'), signal);
     const started = performance.now();
     const release = async () => ((await this.calls.release(token)) ? 'released' : 'absent');
+    const request = this.calls.acquire(token, waits);
+    owner.attempts++;
     try {
       const valid = this.ttl * VALIDITY;
       const limit = Math.max(valid, GRACE);
       const silent = () => new (timeout < limit ? TakenError : LostError)(`${this.name}: the server did not reply in time`);
-      const got = await within(this.calls.acquire(token, waits), Math.min(timeout, limit), silent, signal);
+      const got = await within(request, Math.min(timeout, limit), silent, signal);
       if (!got.held) return got.retry;
       if (performance.now() - started >= valid) throw new LostError('the lock expired');
-      return new Lock(got.fence, this.ttl, started, () => this.calls.extend(token, got.fence), release);
+      return (owner.lock = new Lock(got.fence, this.ttl, started, () => this.calls.extend(token, got.fence), release));
     } catch (error) {
-      // The server may have taken it; if this fails, too, the time does it. A fixed token may hold it from an earlier call.
-      if (this.token === undefined) void release().catch(() => {});
+      if (isQueueFull(error)) throw error; // it was not sent
+      // The server may have taken it. If the release fails too, the TTL frees it. After an error, a shared token is likely to try
+      // again, and a delayed release could then free the new lock.
+      if (!this.owner) {
+        // In a pool, or after a reconnection, the abandoned request can run after the first release.
+        void giveBack(release).then(() => request).then((got) => (got.held ? giveBack(release) : undefined), () => {});
+      } else if (signal?.aborted && owner.attempts === 1 && (owner.lock?.signal.aborted ?? true)) {
+        owner.releasing = within(request, GRACE, () => new Error('no reply')).catch(() => {}).then(() => giveBack(release));
+      }
       throw error;
+    } finally {
+      owner.attempts--;
+    }
+  }
+}
+
+/** Frees a lock whose acquisition has failed. It waits for room in the driver's queue, but not for the end of an outage. */
+async function giveBack(free: () => Promise<unknown>): Promise<void> {
+  await untilAnswered(free, RELEASE_TIMEOUT, isQueueFull).catch(() => {});
+}
+
+/** Repeats a request after a `transient` error, until the time is over. `mayHaveRun` says that a reply was lost. */
+export async function untilAnswered<T>(
+  request: () => Promise<T>,
+  timeout: number,
+  transient: (error: unknown) => boolean = isOutage,
+): Promise<{ reply: T; mayHaveRun: boolean }> {
+  const silent = () => new DOMException('the server did not reply in time', 'TimeoutError');
+  const end = performance.now() + timeout;
+  for (let mayHaveRun = false; ; await pause(RELEASE_PAUSE)) {
+    try {
+      return { reply: await within(request(), Math.max(1, end - performance.now()), silent), mayHaveRun };
+    } catch (error) {
+      const unknown = error instanceof UnknownOutcomeError;
+      const closed = !unknown && CLOSED.test(String(error));
+      if (!transient(error) || closed || end - performance.now() < 2 * RELEASE_PAUSE) throw error;
+      mayHaveRun ||= unknown;
     }
   }
 }
@@ -195,7 +245,8 @@ export class Lock {
       throw reason;
     }
     this.end(new DOMException('the lock was released', 'AbortError'));
-    if (!(await freeWithRetries(this.free))) throw new LostError('the lock was lost before it was released');
+    const { reply, mayHaveRun } = await untilAnswered(this.free, RELEASE_TIMEOUT);
+    if (reply !== 'released' && !mayHaveRun) throw new LostError('the lock was lost before it was released');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -230,22 +281,6 @@ export class Lock {
   private end(reason: Error): void {
     clearTimeout(this.timer);
     if (!this.ended.signal.aborted) this.ended.abort(reason);
-  }
-}
-
-/** Repeats the request until the server replies or the time is over. Returns whether the lock was still held. */
-export async function freeWithRetries(free: () => Promise<'released' | 'taken' | 'absent'>): Promise<boolean> {
-  const silent = () => new DOMException('the server did not confirm the release', 'TimeoutError');
-  const end = performance.now() + RELEASE_TIMEOUT;
-  for (let mayHaveRun = false; ; await pause(RELEASE_PAUSE)) {
-    try {
-      return (await within(free(), Math.max(1, end - performance.now()), silent)) === 'released' || mayHaveRun;
-    } catch (error) {
-      const unknown = error instanceof UnknownOutcomeError;
-      const closed = !unknown && CLOSED.test(String(error));
-      if (!isOutage(error) || closed || end - performance.now() < 2 * RELEASE_PAUSE) throw error;
-      mayHaveRun ||= unknown;
-    }
   }
 }
 

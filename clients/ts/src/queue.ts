@@ -55,7 +55,7 @@ export class Queue {
   work(handler: Handler, options?: WorkerOptions): Worker {
     const failed = (error: unknown) => this.log.failure('a worker cannot wait for new jobs and checks at intervals', error);
     return new Worker(this, handler, options ?? {}, this.log, (woken, stop) =>
-      listen(this.client, this.prefix + this.wake, woken, failed, stop),
+      listen(this.client, this.prefix, this.wake, woken, failed, stop),
     );
   }
 

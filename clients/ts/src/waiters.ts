@@ -62,7 +62,7 @@ export class Waiters {
       for (const token of texts.join(' ').split(' ')) group.alarms.get(token)?.abort();
     };
     const failed = (error: unknown) => this.log.failure("a semaphore's waiters cannot be woken and check at intervals", error);
-    void listen(this.client, this.prefix + key, woken, failed, group.listener.signal);
+    void listen(this.client, this.prefix, key, woken, failed, group.listener.signal);
   }
 
   private remove(key: string, group: Group): void {

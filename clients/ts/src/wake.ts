@@ -2,6 +2,7 @@
 import { memberOf } from './functions.js';
 import { pause, within } from './lock.js';
 import type { RedisClient } from './redis.js';
+import { Slots } from './slots.js';
 
 /** How long one XREAD blocks, in ms. */
 const BLOCK = 4000;
@@ -29,11 +30,13 @@ interface Driver {
 /** Gives `woken` the texts of each entry until `stop` ends. It reads on from the last entry, so it misses none between two reads. */
 export async function listen(
   client: RedisClient,
-  key: string,
+  prefix: string,
+  wake: string,
   woken: (texts: string[]) => void,
   failed: (error: unknown) => void,
   stop: AbortSignal,
 ): Promise<void> {
+  const slots = new Slots(client, prefix);
   const warn = (error: unknown) => {
     if (!stop.aborted) failed(error);
   };
@@ -44,7 +47,8 @@ export async function listen(
       connection.on('error', warn);
       await within(connection.connect(), REQUEST_TIMEOUT, silent, stop);
       for (let last = '0'; !stop.aborted; ) {
-        const texts = textsOf(await within(read(connection, key, last), BLOCK + REQUEST_TIMEOUT, silent, stop));
+        const [key] = await within(Promise.resolve(slots.locate('queue_add', [wake])), REQUEST_TIMEOUT, silent, stop);
+        const texts = textsOf(await within(read(connection, key!, last), BLOCK + REQUEST_TIMEOUT, silent, stop));
         const id = texts.filter((text) => /^\d+-\d+$/.test(text)).at(-1);
         if (id === undefined) continue;
         last = id;

@@ -8,6 +8,7 @@ export default {
     await once(server, 'listening');
     return { url: `http://127.0.0.1:${server.address().port}`, limit };
   },
+  'connect.clientKey': (evald, { of }) => of.map(evald.require('evald/http').clientKey),
   async 'middleware.request'({ url }, { from }) {
     const { status, headers } = await fetch(url, { headers: { 'X-Forwarded-For': from } });
     return { status, remaining: headers.get('RateLimit-Remaining') ?? '', retry: headers.get('Retry-After') ?? '' };

@@ -8,6 +8,7 @@ from limiter import limiter
 from shared import ASYNCIO
 
 import evald.asgi
+import evald.http
 import evald.wsgi
 
 
@@ -66,4 +67,9 @@ async def burst(web: Any, count: int, within: float = 0) -> dict[str, Any]:
     return {"late": late, **{name: statuses.count(code) for name, code in codes.items()}}
 
 
-OPERATIONS = {"connect.middleware": middleware, "middleware.request": request, "middleware.burst": burst}
+OPERATIONS = {
+    "connect.middleware": middleware,
+    "connect.clientKey": lambda _, of: [evald.http.client_key(address) for address in of],
+    "middleware.request": request,
+    "middleware.burst": burst,
+}

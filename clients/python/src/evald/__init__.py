@@ -9,7 +9,7 @@ from evald.board import Board
 from evald.cache import Cache
 from evald.client import Evald
 from evald.election import Election
-from evald.errors import ConflictError, DeadError, InsufficientError, LostError, TakenError
+from evald.errors import ConflictError, DeadError, InsufficientError, LostError, NotStoredError, TakenError
 from evald.functions import SettledError, UnknownOutcomeError
 from evald.limiter import Limiter
 from evald.lock import Lock
@@ -36,6 +36,7 @@ from evald.values import (
     SlidingCounter,
     SlidingLog,
     Standing,
+    StoredResponse,
     Submission,
     TokenBucket,
     TopUp,
@@ -66,6 +67,7 @@ __all__ = [
     "Lock",
     "LostError",
     "Mutex",
+    "NotStoredError",
     "Page",
     "Queue",
     "QueueState",
@@ -79,6 +81,7 @@ __all__ = [
     "SlidingCounter",
     "SlidingLog",
     "Standing",
+    "StoredResponse",
     "Submission",
     "TakenError",
     "TokenBucket",

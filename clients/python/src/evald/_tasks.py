@@ -34,13 +34,14 @@ def check_handler(handler: Any) -> None:
         raise TypeError("the handler must be a plain function; for a coroutine function there is evald.asyncio.Evald")
 
 
-def handle(handler: Callable[..., object], *args: object) -> None:
+def handle(handler: Callable[..., object], *args: object) -> object:
     """Runs a job's handler to its end. A coroutine that it returns has not run, so the job must not count as done."""
     result = handler(*args)
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError("the handler returned a generator, whose code has not run")
     if inspect.isawaitable(result):
         raise TypeError("the handler returned an awaitable; for those there is evald.asyncio.Evald")
+    return result
 
 
 def pause(ms: float) -> None:
@@ -113,6 +114,7 @@ class Flight:
 
     def __init__(self) -> None:
         self._calls: dict[str, Future[Any]] = {}
+        self._others: set[threading.Thread] = set()
         self._guard = threading.Lock()
 
     def run(self, key: str, call: Callable[[], T]) -> T:
@@ -134,7 +136,22 @@ class Flight:
         """Runs a call that nobody waits for, with the caller's context variables. Its errors are not told."""
 
         def work() -> None:
-            with suppress(Exception):
-                call()
+            try:
+                with suppress(Exception):
+                    call()
+            finally:
+                self._others.discard(thread)
 
-        threading.Thread(target=contextvars.copy_context().run, args=(work,), daemon=True).start()
+        thread = threading.Thread(target=contextvars.copy_context().run, args=(work,), daemon=True)
+        self._others.add(thread)
+        thread.start()
+
+    def finish(self, call: Callable[[], T]) -> T:
+        """Makes a call that a cancellation must not stop. Nothing cancels a thread."""
+        return call()
+
+    def idle(self) -> None:
+        """Waits for the calls that are in the background."""
+        for thread in self._others.copy():
+            if thread.is_alive():
+                thread.join()

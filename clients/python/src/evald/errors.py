@@ -1,6 +1,7 @@
 """The errors of this package. Others are those of redis-py."""
 
 from evald.functions import ConflictError as _ConflictReply
+from evald.values import StoredResponse
 
 
 class TakenError(Exception):
@@ -23,6 +24,20 @@ class InsufficientError(TakenError):
 
 class LostError(Exception):
     """It ran out, or was taken away: a lock's time passed before it could be renewed."""
+
+
+class NotStoredError(LostError):
+    """The work under an idempotency key has run, but its `response` was not stored: another caller has the key.
+
+    With a `__cause__`, the server has not confirmed it.
+    """
+
+    def __init__(self, response: StoredResponse, reason: str) -> None:
+        super().__init__(response, reason)
+        self.response = response
+
+    def __str__(self) -> str:
+        return f"the work has run, but its response was not stored: {self.args[1]}"
 
 
 class ConflictError(Exception):

@@ -26,12 +26,19 @@ def client_key(address: str) -> str:
     """The id under which to limit an IP address. Any other text is returned as it is.
 
     It is an IPv4 address itself, and for IPv6 its /64 network, because one subscriber has all of that.
+    A port, brackets, a zone and surrounding spaces are ignored.
     """
-    try:
-        ip = ipaddress.IPv6Address(address)
-    except ValueError:
-        return address
-    return str(ip.ipv4_mapped or ipaddress.IPv6Network((int(ip), 64), strict=False))
+    host = address.strip(" \t")
+    host = (host[1:].partition("]")[0] if host.startswith("[") else host).partition("%")[0]
+    for text in (host, host.rpartition(":")[0]):
+        try:
+            ip = ipaddress.ip_address(text)
+        except ValueError:
+            continue
+        if isinstance(ip, ipaddress.IPv4Address):
+            return str(ip)
+        return str(ip.ipv4_mapped or ipaddress.IPv6Network((int(ip), 64), strict=False))
+    return address
 
 
 def _seconds(ms: float) -> str:

@@ -10,7 +10,7 @@ from redis.exceptions import RedisError
 
 from evald._lease import GRACE, VALIDITY
 from evald._release import release_with_retries
-from evald._tasks import within
+from evald._tasks import Flight, within
 from evald.errors import LostError
 
 
@@ -35,8 +35,10 @@ class Lock:
         extend: Callable[[], bool],
         free: Callable[[], bool],
         unique_token: bool = False,
+        releases: Flight | None = None,
     ) -> None:
         self.fence, self._unique_token = fence, unique_token
+        self._releases = releases or Flight()
         self._ttl, self._extend, self._free = ttl, extend, free
         self._until = started + ttl * VALIDITY  # counted from before the request
         self._lost = False
@@ -57,6 +59,9 @@ class Lock:
         lost = self._lost or not self._ended.is_set() and not self.held
         self._lost = lost
         self._ended.set()
+        self._releases.finish(lambda: self._release(lost))
+
+    def _release(self, lost: bool) -> None:
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 within(GRACE, self._free)

@@ -215,3 +215,10 @@ class QueueState:
     dead: int
     next: int
     """The milliseconds until a job is due or a lease expires, or -1 if there is no such job."""
+
+
+class StoredResponse(NamedTuple):
+    """What all requests with one idempotency key get."""
+
+    status: str
+    body: str

@@ -8,9 +8,12 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
 from typing import NamedTuple
 
 from evald._lease import GRACE, VALIDITY
+from evald.asyncio._guard import is_pool_full
+from evald.asyncio._release import give_back
 from evald.asyncio._tasks import Flight, pause, within
 from evald.asyncio.lock import Lock
 from evald.errors import LostError, TakenError
@@ -33,8 +36,21 @@ class Queueing(NamedTuple):
     """Gives a pause that ends when the waiter's turn has come. Without it, the waiter only polls."""
 
 
+class Owner:
+    """A token that all locks of one owner share, such as a candidate's id. A release frees whichever is held."""
+
+    def __init__(self, token: str) -> None:
+        self.token = token
+        self.releases = Flight()  # the next attempt waits for them
+        self.attempts: set[object] = set()  # those in progress
+        self.lock: Lock | None = None  # the last one
+
+    def is_idle(self) -> bool:
+        return not self.attempts and not (self.lock and self.lock.held)
+
+
 class Locker:
-    """The calls get the owner's token, and `extend` also the fence. Without a fixed token, each lock draws its own."""
+    """The calls get the owner's token, and `extend` also the fence. Without `owner`, each lock draws its own."""
 
     def __init__(
         self,
@@ -43,10 +59,11 @@ class Locker:
         acquire: Callable[[str], Awaitable[Attempt]],
         extend: Callable[[str, int], Awaitable[bool]],
         release: Callable[[str], Awaitable[bool]],
-        token: str | None = None,
+        owner: Owner | None = None,
         queueing: Queueing | None = None,
     ) -> None:
-        self._name, self._ttl, self._token = name, ttl / 1000, token
+        self._name, self._ttl, self._owner = name, ttl / 1000, owner
+        self._token = owner.token if owner else None
         self._acquire, self._extend, self._release = acquire, extend, release
         self._queueing, self._flight = queueing, Flight()
 
@@ -81,17 +98,26 @@ class Locker:
         self, acquire: Callable[[str], Awaitable[Attempt]], token: str, timeout: float = math.inf
     ) -> Lock | int:
         """One try: the lock, or the milliseconds until the present one frees itself (-1: it does not)."""
+        owner, attempt, free = self._owner or Owner(token), object(), lambda: self._release(token)
+        await owner.releases.idle()
         started, valid = time.monotonic(), self._ttl * VALIDITY
+        owner.attempts.add(attempt)
         try:
             got = await within(max(min(timeout, valid), GRACE), lambda: acquire(token))
-            if got.held and time.monotonic() - started >= valid:
+            if not got.held:
+                return got.retry
+            if time.monotonic() - started >= valid:
                 raise LostError("the lock expired")
-        except BaseException:
-            # The server may have taken it. If this fails, too, the time does it.
-            if self._token is None:  # a fixed token may hold it from an earlier call
-                self._flight.start(lambda: within(GRACE, lambda: self._release(token)))
+            extend = partial(self._extend, token, got.fence)
+            lock = owner.lock = Lock(got.fence, self._ttl, started, extend, free, not self._owner, owner.releases)
+            return lock
+        except BaseException as error:
+            # The server may have taken it. If the release fails too, the TTL frees it. After an error, a shared token
+            # is likely to try again, and a delayed release could then free the new lock.
+            owner.attempts.discard(attempt)
+            shared = self._owner and (isinstance(error, Exception) or not owner.is_idle())
+            if not shared and not is_pool_full(error):
+                owner.releases.start(lambda: give_back(free))
             raise
-        if not got.held:
-            return got.retry
-        extend, free = lambda: self._extend(token, got.fence), lambda: self._release(token)
-        return Lock(got.fence, self._ttl, started, extend, free, unique_token=self._token is None)
+        finally:
+            owner.attempts.discard(attempt)

@@ -10,6 +10,8 @@ from typing import Any, Generic, TypeVar
 
 import redis
 
+from evald._lease import GRACE
+
 T = TypeVar("T")
 
 EXITS: tuple[type[BaseException], ...] = (KeyboardInterrupt, SystemExit, GeneratorExit)
@@ -31,13 +33,12 @@ def check_handler(handler: Any) -> None:
         raise TypeError("the handler must be a coroutine function")
 
 
-async def handle(handler: Callable[..., object], *args: object) -> None:
+async def handle(handler: Callable[..., object], *args: object) -> object:
     """Runs a job's handler to its end."""
     result = handler(*args)
     if inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError("the handler returned a generator, whose code has not run")
-    if inspect.isawaitable(result):
-        await result
+    return await result if inspect.isawaitable(result) else result
 
 
 async def pause(ms: float) -> None:
@@ -120,10 +121,35 @@ class Flight:
 
     def start(self, call: Callable[[], Awaitable[object]]) -> None:
         """Runs a call that nobody waits for. Its errors are not told."""
+        self._spawn(call)
+
+    async def finish(self, call: Callable[[], Awaitable[T]]) -> T:
+        """Makes a call that a cancellation must not stop, such as a release. It must be safe to repeat.
+
+        A cancelled caller still waits a moment, because its program may end next. If that passes, or the caller is
+        cancelled again, the call continues in the background.
+        """
+        task = self._spawn(call)
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            await asyncio.wait([task], timeout=GRACE)
+            if task.cancelled():  # the end of asyncio.run cancels every task
+                await asyncio.wait([self._spawn(call)], timeout=GRACE)
+            raise
+        return task.result()
+
+    async def idle(self) -> None:
+        """Waits for the calls that are in the background."""
+        if self._others:
+            await asyncio.wait(self._others)
+
+    def _spawn(self, call: Callable[[], Awaitable[T]]) -> asyncio.Future[T]:
         task = asyncio.ensure_future(call())
         self._others.add(task)
         task.add_done_callback(self._others.discard)
         task.add_done_callback(_see)
+        return task
 
 
 def _see(task: asyncio.Future[Any]) -> None:

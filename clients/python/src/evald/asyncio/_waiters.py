@@ -63,7 +63,7 @@ class Waiters:
         pool = shared and ConnectionPool(connection_class=shared.connection_class, **shared.connection_kwargs)
         try:
             client = Redis(connection_pool=pool) if pool else self._client
-            listener = Listener(client, self._prefix + key, self._log, BLOCK)
+            listener = Listener(client, self._prefix, key, self._log, BLOCK)
             while key in self._alarms:
                 try:
                     self._wake(key, await listener.read())

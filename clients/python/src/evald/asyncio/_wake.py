@@ -10,7 +10,9 @@ from typing import Any
 from redis.asyncio import Redis
 
 from evald._log import Log
+from evald.asyncio._slots import Slots
 from evald.asyncio._tasks import Event, happens, within
+from evald.functions import _text
 
 BLOCK = 4.0
 """How many seconds one XREAD blocks."""
@@ -21,13 +23,14 @@ ERROR_PAUSE = 500
 
 
 class Listener:
-    def __init__(self, client: Any, key: str, log: Log, block: float = BLOCK) -> None:
+    def __init__(self, client: Any, prefix: str, key: str, log: Log, block: float = BLOCK) -> None:
         pool = getattr(client, "connection_pool", None)
         options = pool.connection_kwargs if pool else getattr(client, "get_connection_kwargs", dict)()
         self._block = min(block, (options.get("socket_timeout") or 2 * BLOCK) / 2)
         if pool and (getattr(client, "single_connection_client", False) or getattr(client, "connection", None)):
             client = Redis(connection_pool=pool)  # XREAD would block the caller's only connection
-        self._client, self._key, self._log = client, key, log
+        self._client, self._key, self._log = client, _text(prefix + key), log
+        self._slots = Slots(client, prefix)
         self._last = "0"
 
     async def run(self, woken: Callable[[], None], stop: Event) -> None:
@@ -46,11 +49,14 @@ class Listener:
     async def read(self) -> list[str]:
         """Returns the texts of the next entry, if one comes in time. It misses none between two reads."""
         last, self._last = self._last, "0"  # after an error, the next server may have other entries
-        read = partial(self._client.xread, {self._key: last}, block=max(1, int(self._block * 1000)))
-        texts = _texts(await within(self._block + REQUEST_TIMEOUT, read))
+        texts = _texts(await within(self._block + REQUEST_TIMEOUT, partial(self._read, last)))
         ids = [text for text in texts if re.fullmatch(r"\d+-\d+", text)]
         self._last = ids[-1] if ids else last
         return texts if ids else []
+
+    async def _read(self, last: str) -> object:
+        (key,) = await self._slots.locate("queue_add", [self._key])
+        return await self._client.xread({key: last}, block=max(1, int(self._block * 1000)))
 
 
 def _texts(reply: object) -> list[str]:

@@ -71,7 +71,7 @@ class Account(ABC):
         async def release(_: str) -> bool:  # only ends the renewals: Hold settles or cancels
             return True
 
-        lease = await Locker(id, ttl, acquire, lambda *_: self._extend(id, ttl), release, token=id).wait(None)
+        lease = await Locker(id, ttl, acquire, lambda *_: self._extend(id, ttl), release).wait(None)
         return Hold(self, id, amount, lease)
 
     @abstractmethod

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 from evald._keys import namespace, tagged
 from evald._log import Log
 from evald.asyncio._guard import Guard, is_full, is_outage
+from evald.asyncio._release import give_back
 from evald.asyncio._tasks import Event, Flight, happens, pause
 from evald.functions import CacheGetOrLease
 from evald.values import Serializer, Time, ms
@@ -100,8 +101,13 @@ class Cache:
         """
         stored = self._stored(self._entry(key), self._encode(value), self._checked(ttl))
         entry, owner, lease = self._entry(key), secrets.token_hex(16), min(self._lease, 2 * ms(self._timeout))
-        await self._change(key, lambda: self._functions.cache_take_lease(entry=entry, owner=owner, lease=lease))
-        await self._change(key, lambda: self._functions.cache_fill(**stored, owner=owner, delta=0))
+        try:
+            await self._change(key, lambda: self._functions.cache_take_lease(entry=entry, owner=owner, lease=lease))
+            await self._change(key, lambda: self._functions.cache_fill(**stored, owner=owner, delta=0))
+        except BaseException as error:
+            if not isinstance(error, Exception):
+                self._give_back(entry, owner)
+            raise
 
     async def invalidate(self, key: str, *, soft: bool = False) -> None:
         """Says that the source has changed.
@@ -201,7 +207,7 @@ class Cache:
             await self._abandon(lookup)
             raise
         except BaseException:  # cancelled or interrupted: there is no time to wait
-            self._flight.start(lambda: self._abandon(lookup))
+            self._give_back(lookup.entry, lookup.owner)
             raise
         finally:
             loaded.set()
@@ -223,6 +229,10 @@ class Cache:
 
     async def _abandon(self, lookup: _Lookup) -> None:
         await self._ask(lambda: self._functions.cache_abandon(entry=lookup.entry, owner=lookup.owner))
+
+    def _give_back(self, entry: str, owner: str) -> None:
+        """Ends the lease of a call that was cancelled, in the background."""
+        self._flight.start(lambda: give_back(lambda: self._functions.cache_abandon(entry=entry, owner=owner)))
 
     def _stored(self, entry: str, text: str | None, ttl: int) -> dict[str, Any]:
         """The arguments of cache_fill that describe the value."""

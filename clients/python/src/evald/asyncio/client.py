@@ -13,7 +13,9 @@ from redis.exceptions import NoPermissionError, ResponseError
 
 from evald import functions
 from evald._log import Log, logger
+from evald.asyncio._idempotent import Request, Work
 from evald.asyncio._library import compare, load_library, loaded_version
+from evald.asyncio._slots import Slots
 from evald.asyncio._tasks import Flight, check, within
 from evald.asyncio._waiters import Waiters
 from evald.asyncio.balance import Balance
@@ -25,7 +27,7 @@ from evald.asyncio.mutex import Mutex
 from evald.asyncio.queue import Queue
 from evald.asyncio.semaphore import Semaphore
 from evald.asyncio.sessions import Sessions
-from evald.values import Limit, Order, Policy, Ranks, RedisClient, Serializer, Ties, Time
+from evald.values import Limit, Order, Policy, Ranks, RedisClient, Serializer, StoredResponse, Ties, Time, ms
 
 
 class Evald:
@@ -82,6 +84,22 @@ class Evald:
         `id` must be unique, and is random by default. Other candidates see the leader's `meta`, such as its address.
         """
         return Election(self.functions.lock, name, id, meta, ttl)
+
+    async def idempotent(
+        self, key: str, fingerprint: str, work: Work, *, lease: Time = 30_000, ttl: Time = 86_400_000
+    ) -> StoredResponse:
+        """Runs a request that must take effect once.
+
+        The first caller with a key runs `work(lease)`, which returns a status and a body. For `ttl`, every repeat gets
+        those, as text. It raises TakenError while the first caller is still working, and ConflictError if the key was
+        used with another `fingerprint`, a digest of the request. If `work` raises, the request may be tried again, so
+        it must raise only if it had no effect.
+
+        The lease is renewed while `work` runs. If it is lost, a coroutine is cancelled; a thread calls `lease.check()`.
+        A response is stored even then, unless another caller has started. During an outage that is retried for the time
+        of the lease, and at least 5 s. If it fails, NotStoredError has the response.
+        """
+        return await Request(self.functions.util, key, fingerprint, ms(lease), ms(ttl)).run(work)
 
     def queue(self, name: str) -> Queue:
         """A queue of jobs."""
@@ -180,13 +198,21 @@ class Connection(functions.AsyncEvaldSender):
     def __init__(self, client: Any, *, prefix: str = "", progress: Callable[[], None] = lambda: None) -> None:
         super().__init__(client, prefix=prefix)
         self._progress = progress
+        self._slots = Slots(client, self._prefix)
         self._loading = Flight()  # one load at a time; the others wait for it
         self._due: dict[str, float] = {}  # of each library's next check; without an entry, calls wait for the first
 
     def _own_id(self, function: str) -> str | None:
         return None if function == "lb_create" else self._call_id  # the id is for the score that makes a board
 
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return self._slots.as_last_located("lb_top", super()._live_keys(keys))  # Board.watch has just called it
+
     async def _send(self, command: str, *words: Any) -> Any:
+        if command in ("FCALL", "FCALL_RO") and (function := str(words[0]).partition("@")[0]) in _LIBRARY_OF:
+            end = 2 + int(words[1])
+            keys = await self._slots.locate(function, [functions._text(key) for key in words[2:end]])
+            words = (*words[:2], *keys, *words[end:])
         try:
             return await super()._send(command, *words)
         except ResponseError as error:

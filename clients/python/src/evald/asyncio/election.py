@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from evald._keys import tagged
-from evald.asyncio._locker import Attempt, Locker
+from evald.asyncio._locker import Attempt, Locker, Owner
 from evald.asyncio.lock import Acquiring, Lock
 from evald.values import Leader, Time, ms
 
@@ -21,6 +21,7 @@ class Election:
         self._functions, self._meta, self._ttl = functions, meta, ms(ttl)
         self._leader = tagged("leader", name)
         self._epoch = f"{self._leader}:epoch"
+        self._owner = Owner(self.id)
 
     def campaign(self, *, timeout: Time | None = None, observe: Callable[[Leader], object] | None = None) -> Acquiring:
         """Waits until this candidate leads, as `Mutex.acquire` does for its lock.
@@ -37,7 +38,7 @@ class Election:
                 observe(Leader(r.leader, r.meta, r.epoch))
             return Attempt(r.leads, r.epoch, r.ttl)
 
-        return await Locker(self.name, self._ttl, acquire, self._extend, self._resign, self.id).wait(timeout)
+        return await Locker(self.name, self._ttl, acquire, self._extend, self._resign, self._owner).wait(timeout)
 
     async def _campaign(self) -> functions.LeaderCampaign:
         return await self._functions.leader_campaign(

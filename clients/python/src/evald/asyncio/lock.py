@@ -13,7 +13,7 @@ from redis.exceptions import RedisError
 
 from evald._lease import GRACE, VALIDITY
 from evald.asyncio._release import release_with_retries
-from evald.asyncio._tasks import within
+from evald.asyncio._tasks import Flight, within
 from evald.errors import LostError
 
 
@@ -38,8 +38,10 @@ class Lock:
         extend: Callable[[], Awaitable[bool]],
         free: Callable[[], Awaitable[bool]],
         unique_token: bool = False,
+        releases: Flight | None = None,
     ) -> None:
         self.fence, self._unique_token = fence, unique_token
+        self._releases = releases or Flight()
         self._ttl, self._extend, self._free = ttl, extend, free
         self._ended = asyncio.Event()
         self._lost = ""
@@ -59,9 +61,15 @@ class Lock:
             raise LostError("the lock expired")
 
     async def release(self) -> None:
-        """Gives the lock back, and during an outage retries for 5 s. Raises LostError if it was not held any more."""
+        """Gives the lock back, and during an outage retries for 5 s. Raises LostError if it was not held any more.
+
+        Cancelling the task does not stop the release.
+        """
         lost = self._lost or ("" if self._ended.is_set() or self.held else "the lock expired")
         self._end()
+        await self._releases.finish(lambda: self._release(lost))
+
+    async def _release(self, lost: str) -> None:
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
                 await within(GRACE, self._free)

@@ -70,7 +70,7 @@ class Queue:
         starts at `backoff` and doubles up to `max_backoff`; jitter shortens it by up to half. The job of a worker that
         has died is redelivered after `lease`. Jobs whose producer wakes no worker are found within `check_interval`.
         """
-        listener = Listener(self._client, self._prefix + self._wake, self._log)
+        listener = Listener(self._client, self._prefix, self._wake, self._log)
         times = ms(lease), ms(backoff), ms(max_backoff), ms(check_interval)
         return Worker(self, handler, listener, self._log, concurrency, *times)
 

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Literal, Protocol
 
 from evald._log import Log, logger
-from evald.asyncio._tasks import EXITS, Event, check_handler, handle, happens, pause, within
+from evald.asyncio._tasks import EXITS, Event, Flight, check_handler, handle, happens, pause, within
 from evald.asyncio._tasks import Job as Task
 from evald.asyncio._wake import ERROR_PAUSE, REQUEST_TIMEOUT, Listener
 from evald.asyncio.lock import Lock
@@ -71,6 +71,7 @@ class Worker:
         self._running: dict[int, Task[None]] = {}  # by lease; only _run changes it
         self._undecided: dict[int, Job] = {}  # by lease; the task that removes a job reports its outcome
         self._unreported: dict[int, Event] = {}  # by lease
+        self._reports = Flight()
         self._leases: set[Lock] = set()
         self._listener: Task[None] = Task(lambda: listener.run(self._woken.set, self._stopping), lambda: None)
         self._loop: Task[None] = Task(self._run, self._done.set)
@@ -160,7 +161,7 @@ class Worker:
             raise
         finally:
             if self._undecided.pop(job.lease, None):
-                await self._report(job, "interrupted" if self._abandoned else outcome)
+                await self._reports.finish(partial(self._report, job, "interrupted" if self._abandoned else outcome))
 
     async def _attempt(self, job: Job, started: float) -> Outcome:
         try:
