@@ -112,10 +112,10 @@ async def test_a_late_resignation_spares_the_next_term(url: str) -> None:
     task = asyncio.ensure_future((await election.campaign()).release())
     await client.waiting.wait()
     await cancel(task, 2)
-    again = asyncio.ensure_future(election.campaign())
+    sent, again = client.campaigns, asyncio.ensure_future(election.campaign())
     for _ in range(10):
         await client.ping()
-    assert client.campaigns == 1
+    assert client.campaigns == sent
     client.resume.set()
     await (await again).release()
 
