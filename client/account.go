@@ -122,7 +122,8 @@ func (a *Account) Hold(ctx context.Context, id string, amount int64, ttl time.Du
 // Do runs f under a Hold, which f settles with the actual amount. If it does not, Do charges the whole hold when f succeeds, and
 // cancels it when f fails. f's context ends when ctx does or when the hold is lost. Work that succeeds in spite of that is charged,
 // and Do returns nil.
-func (a *Account) Do(ctx context.Context, id string, amount int64, ttl time.Duration, f func(ctx context.Context, h *Hold) error) (err error) {
+func (a *Account) Do(ctx context.Context, id string, amount int64, ttl time.Duration,
+	f func(ctx context.Context, h *Hold) error) (err error) {
 	h, err := a.Hold(ctx, id, amount, ttl)
 	if err != nil {
 		return err

@@ -18,7 +18,8 @@ func (l *Limiter) Budget(id string, bucket TokenBucket) *Account {
 // Reserve takes an estimate from a token bucket before the real use is known. Settle or Cancel ends the
 // hold. If neither comes in time, the units go back to the bucket. A repeat extends the hold.
 // [Limiter.Budget] has holds that renew themselves.
-func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, operation string, estimate int64, hold time.Duration) (Result, error) {
+func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, operation string, estimate int64,
+	hold time.Duration) (Result, error) {
 	r, err := l.c.array(ctx, 5, "rl_reserve", l.reserveKeys(id), operation, estimate, bucket.Capacity, bucket.Refill,
 		ms(bucket.Interval), ms(hold))
 	if err != nil {

@@ -230,7 +230,8 @@ func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Libra
 }
 
 // send makes one request. eval sends the source instead of its digest.
-func (c *Client) send(ctx context.Context, f scripts.Function, write *safecall.SentWrite, keys []string, args []any, eval bool) (any, error) {
+func (c *Client) send(ctx context.Context, f scripts.Function, write *safecall.SentWrite, keys []string, args []any,
+	eval bool) (any, error) {
 	readonly := write == nil
 	cmd := make([]any, 0, 3+len(keys)+len(args))
 	switch {
