@@ -98,7 +98,7 @@ type Client struct {
 
 	loaded   *sync.Map // when each library was last ensured
 	versions *sync.Map // *versionCheck by library
-	writes   safecall.Sender
+	writes   *safecall.Sender
 	watchdog *watchdog
 	capacity capacity
 	local    *localCounts
@@ -111,7 +111,7 @@ func New(rdb redis.UniversalClient, opts Options) *Client {
 	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), versions: new(sync.Map), watchdog: new(watchdog),
 		local: new(localCounts)}
 	c.wakeups = &wakeups{channels: map[string]*subscription{}}
-	c.writes.Observer = c.watchdog
+	c.writes = &safecall.Sender{Observer: c.watchdog}
 	return c
 }
 

@@ -7,6 +7,7 @@ package client
 // such an instance, as lock:{} and lock:{}:fence, then fall into different slots. One server does not mind, so there they keep their
 // names, which earlier releases use too. Among shards the instance's anchor, lock:{}, keeps its name, because calls with that key
 // alone have always worked. The other keys get a tag of the anchor's slot before their first brace: lock:~{N}{}:fence.
+// Balances get that tag everywhere, since no earlier release has them.
 
 import (
 	"context"
@@ -27,7 +28,7 @@ const (
 var (
 	// loneKeyRE matches "function key" if the key has no companions, and so keeps its name.
 	loneKeyRE   = regexp.MustCompile(`^((idem|seq|id|dedup|counter|fence|fenced)_\w+ |once |(rl_leaky|rl_concurrency|sem_release) rl:)`)
-	shardedRE   = regexp.MustCompile(`cluster_size:([2-9]|\d\d)`)
+	shardedRE   = regexp.MustCompile(`cluster_was_split:1|cluster_size:([2-9]|\d\d)`)
 	tagEndRE    = regexp.MustCompile(`\}[:(]`)
 	algorithmRE = regexp.MustCompile(`^(rl:[^:{]*):\w+:\{`)
 )
@@ -69,14 +70,16 @@ func (c *Client) locate(ctx context.Context, function, key string) (string, erro
 	if slotOf(name) == slotOf(home) {
 		return name, nil
 	}
-	if sharded, err := c.isSharded(ctx); !sharded {
-		return name, err
+	if !strings.HasPrefix(function, "balance_") {
+		if sharded, err := c.isSharded(ctx); !sharded {
+			return name, err
+		}
 	}
 	return name[:brace] + "~{" + strconv.Itoa(c.slots.tag(slotOf(home))) + "}" + name[brace:], nil
 }
 
-// isSharded reports whether several shards own slots. Neither the kind of driver nor CROSSSLOT tells: all clients of one Raft group
-// must use the same keys, and only some of them get that error.
+// isSharded reports whether several shards own slots, or have done so. Neither the kind of driver nor CROSSSLOT tells: all clients of
+// one Raft group must use the same keys, and only some of them get that error.
 func (c *Client) isSharded(ctx context.Context) (bool, error) {
 	if known := c.slots.topology.Load(); known != nil && time.Since(known.at) < topologyTTL {
 		return known.sharded, nil

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -33,6 +34,9 @@ func (s *Semaphore) TryAcquire(ctx context.Context, weight int64) (*Lock, error)
 
 // Acquire waits in the queue for weight permits until ctx ends. Then it leaves the queue.
 func (s *Semaphore) Acquire(ctx context.Context, weight int64) (*Lock, error) {
+	if weight > s.max {
+		return nil, fmt.Errorf("weight %d exceeds the semaphore's %d permits", weight, s.max)
+	}
 	token, queued := s.o.token(), false
 	l, err := s.c.newListener(s.keys[5], token).acquire(ctx, s.o, func(ctx context.Context) (*Lock, time.Duration, error) {
 		l, retry, err := s.try(ctx, weight, token, semaphoreHeartbeat)
@@ -68,6 +72,9 @@ func (s *Semaphore) release(token string) func(ctx context.Context) (bool, error
 }
 
 func (s *Semaphore) try(ctx context.Context, weight int64, token string, heartbeat time.Duration) (*Lock, time.Duration, error) {
+	if weight < 1 {
+		return nil, 0, errors.New("weight must be at least 1")
+	}
 	start := time.Now()
 	l := &Lock{
 		token: token,

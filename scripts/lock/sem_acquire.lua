@@ -47,7 +47,7 @@ end
 local spare, retry = max - used - math.max(weight, 1), nil
 if spare < 0 then
   retry = permits_free_in(holders, weights, now, -spare)
-elseif contended or not s.queue then
+elseif contended then
   retry = held_back(s, id, spare, now)
 end
 if retry then

@@ -50,7 +50,7 @@ func TestEveryName(t *testing.T) {
 						if !slices.Equal(keys, first) {
 							t.Errorf("the keys are\n%q\nand those of the first client\n%q", keys, first)
 						}
-						if shards == 1 && strings.Contains(strings.Join(keys, ""), "~") {
+						if shards == 1 && slices.ContainsFunc(keys, isRenamed) {
 							t.Errorf("on one server the keys differ from those of 0.7.0: %q", keys)
 						}
 					})
@@ -61,6 +61,32 @@ func TestEveryName(t *testing.T) {
 }
 
 var sessionID = regexp.MustCompile(`[0-9a-f]{32}$`)
+
+// isRenamed reports whether a key that 0.7.0 also has was given another tag.
+func isRenamed(key string) bool {
+	return strings.Contains(key, "~") && !strings.Contains(key, "prepaid:")
+}
+
+func TestEmptyNameOutlastsADrain(t *testing.T) {
+	t.Parallel()
+	bin := proctest.Build(t)
+	addr := proctest.StartShards(t, bin, 2, 1).Addr(0, 0)
+	var plays []*play
+	for _, name := range runnerNames {
+		plays = append(plays, &play{t: t, runners: []runner{over(startCurrent(t, name, addr), "cluster", addr)}, kinds: map[string]string{},
+			results: object{}})
+	}
+	each := func(lines ...string) {
+		for _, p := range plays {
+			for _, line := range lines {
+				p.step(line)
+			}
+		}
+	}
+	each("app = connect", `q = app.queue {"name": ""}`, `q.add {"id": "a"}`)
+	proctest.Tool(t, bin, "", "cluster", "rebalance", "--addr", addr, "--drain", "1")
+	each("app = connect", `q = app.queue {"name": ""}`, `eventually q.inspect => {"waiting": 1}`)
+}
 
 // takeKeys deletes the keys of all shards, and returns their sorted names.
 func takeKeys(t *testing.T, rdb *redis.ClusterClient) (keys []string) {

@@ -59,7 +59,7 @@ func TestModelIdempotency(t *testing.T) {
 				m.check(got, want, "begin by", token, "at", now, r)
 			case 3, 4:
 				got, now := call("idem_extend", lock)
-				m.check(got, oneIf(holds()), "extend by", token, "at", now, r)
+				m.check(got, fmt.Sprint(oneIf(holds())), "extend by", token, "at", now, r)
 				if holds() && now+lock > r.leased {
 					r.leased, r.kept = now+lock, now+lock+r.kept-r.leased
 				}
@@ -73,10 +73,10 @@ func TestModelIdempotency(t *testing.T) {
 				if holds() || r == nil && withPrint {
 					r = &idemRecord{token: token, print: print, body: body, done: true, kept: now + ttl}
 				}
-				m.check(got, oneIf(r != nil && r.token == token), "complete by", token, "at", now, r)
+				m.check(got, fmt.Sprint(oneIf(r != nil && r.token == token)), "complete by", token, "at", now, r)
 			case 7:
 				got, now := call("idem_abort")
-				m.check(got, oneIf(holds()), "abort by", token, "at", now, r)
+				m.check(got, fmt.Sprint(oneIf(holds())), "abort by", token, "at", now, r)
 				if holds() {
 					r = nil
 				}
@@ -86,13 +86,6 @@ func TestModelIdempotency(t *testing.T) {
 			}
 		}
 	})
-}
-
-func oneIf(ok bool) string {
-	if ok {
-		return "1"
-	}
-	return "0"
 }
 
 // The calls of a client of 0.7.0, whose completion has no fingerprint.

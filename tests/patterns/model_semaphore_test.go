@@ -42,7 +42,7 @@ func without(leases []lease, owner string) []lease {
 	return slices.DeleteFunc(leases, func(l lease) bool { return l.owner == owner })
 }
 
-// acquire calls with the queue's keys or, as the clients of 0.7.0 do, without them.
+// acquire calls with the queue's keys or, as the clients of 0.7.0 do, without them. Such a call can overtake waiters.
 func (s *semaphoreModel) acquire(id string, queue bool) {
 	weight, ttl, heartbeat := pick(s.modeler, 0, 1, 1, 1, 2, 3, s.max, s.max+1), s.rng.Int64N(30)+1, int64(0)
 	k, args := semaphoreKeys[:2], []any{id, s.max, weight, ttl}
@@ -56,8 +56,7 @@ func (s *semaphoreModel) acquire(id string, queue bool) {
 	held, place := placeOf(s.holders, id), placeOf(s.waiters, id)
 	granted := weightOf(s.holders)+weightOf(s.waiters[:place])+max(weight, 1) <= s.max
 	if !queue {
-		several := slices.ContainsFunc(s.waiters, func(l lease) bool { return l.weight > 1 })
-		granted = weightOf(s.holders)+max(weight, 1) <= s.max && !several
+		granted = weightOf(s.holders)+max(weight, 1) <= s.max
 	}
 	switch {
 	case held < len(s.holders):
@@ -66,7 +65,9 @@ func (s *semaphoreModel) acquire(id string, queue bool) {
 		}
 	case weight == 0:
 	case granted:
-		s.holders, s.waiters = append(s.holders, lease{id, ms + ttl, weight}), without(s.waiters, id)
+		if s.holders = append(s.holders, lease{id, ms + ttl, weight}); queue {
+			s.waiters = without(s.waiters, id)
+		}
 	case heartbeat > 0 && weight <= s.max:
 		s.waiters = slices.Replace(s.waiters, place, min(place+1, len(s.waiters)), lease{id, ms + heartbeat, weight})
 		if retry := reply[2].(int64); retry < 1 || retry > (heartbeat+2)/3 {

@@ -63,6 +63,7 @@ export class Semaphore {
     const { functions, keys, waiterKeys, wake, max, ttl: lease } = this;
     return new Locker(this.name, lease, {
       async acquire(id, waits) {
+        if (waits && weight > max) throw new RangeError(`weight ${weight} exceeds the semaphore's ${max} permits`);
         const got = await functions.semAcquire({ ...keys, ...waiterKeys, id, max, weight, lease, heartbeat: waits ? HEARTBEAT : 0 });
         return { ...got, fence: 0 };
       },

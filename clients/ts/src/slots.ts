@@ -36,7 +36,7 @@ export class Slots {
   /** As `locate`, by the server's last answer. */
   asLastLocated(name: string, keys: string[]): string[] {
     return keys.map((key) => {
-      const slot = this.wasSharded ? this.home(name, key) : undefined;
+      const slot = this.wasSharded || name.startsWith('balance_') ? this.home(name, key) : undefined;
       return slot === undefined ? this.prefix + key : (this.prefix + key).replace('{', `~{${this.tag(slot)}}{`);
     });
   }
@@ -49,11 +49,11 @@ export class Slots {
     return slot === slotOf(start + key) ? undefined : slot;
   }
 
-  /** Asks whether several shards own slots. Concurrent calls share the request, and so keep their order. */
+  /** Asks whether several shards own slots, or have done so. Concurrent calls share the request, and so keep their order. */
   private isSharded(): Promise<boolean> {
     if (this.topology && performance.now() < this.topology.until) return this.topology.sharded;
     const sharded = send(this.client, ['cluster', 'INFO']).then(
-      (info) => (this.wasSharded = /cluster_size:([2-9]|\d\d)/.test(String(info))),
+      (info) => (this.wasSharded = /cluster_was_split:1|cluster_size:([2-9]|\d\d)/.test(String(info))),
       (error: unknown) => {
         if (isReply(error) && !isOutage(error)) return (this.wasSharded = false); // a server without a cluster refuses the command
         this.topology = undefined;

@@ -165,8 +165,21 @@ func (m Map) ClusterInfo(x *command.Ctx) error {
 	info.Fields(&b, "cluster_state", state, "cluster_slots_assigned", engine.Slots, "cluster_slots_ok", ok,
 		"cluster_slots_pfail", engine.Slots-ok, "cluster_slots_fail", 0, "cluster_known_nodes", nodes, "cluster_size", size,
 		"cluster_current_epoch", newest, "cluster_my_epoch", mine, "cluster_id", id)
+	if m.Shards != nil && m.wasSplit(x.KS.Ownership()) {
+		info.Fields(&b, "cluster_was_split", 1)
+	}
 	x.Reply.Verbatim("txt", b.String())
 	return nil
+}
+
+// wasSplit reports whether several shards own slots, or have done so. The client packages name some keys by it (client/keys.go), so unlike
+// cluster_size it must not change back after a drain, or while a shard is unreachable. Shard 0 has epoch 1 until its slots first change.
+func (m Map) wasSplit(own *engine.Ownership) bool {
+	split := func(number, slots int, epoch uint64) bool {
+		return number == 0 && epoch > 1 || slots > 0 && (number != 0 || slots < engine.Slots)
+	}
+	return own != nil && split(own.Shard, own.Slots.Len(), own.Epoch) ||
+		slices.ContainsFunc(m.layout(), func(s Shard) bool { return split(s.Number, s.Slots.Len(), s.Epoch) })
 }
 
 // ClusterMyShardID replies the same on every node of a shard.

@@ -4238,11 +4238,6 @@ end
 
 -- The waiters of a semaphore. Besides their queue there is the hash wants, of waiter to weight, with the waiter's max as its note.
 -- A call is granted if its permits and those of all waiters ahead of it are free, so it never delays one of them.
---
--- Callers that pass only holders and weights cannot see the queue. The field WAITING of weights holds them back while a waiter needs
--- several permits. They may overtake other waiters: they have no place in the queue, and would starve as long as it is not empty.
-
-local WAITING = '\\0waiting'
 
 local function open_semaphore(keys)
   return {holders = keys[1], weights = keys[2], queue = keys[3], alive = keys[4], wants = keys[5], wake = keys[6]}
@@ -4259,10 +4254,6 @@ end
 
 -- held_back returns nil if the waiters ahead of id need no more than the spare permits. Otherwise it returns the ms to wait.
 local function held_back(s, id, spare, now)
-  if not s.queue then
-    local left = (s.weights and tonumber(redis.call('HGET', s.weights, WAITING)) or 0) - now
-    return left > 0 and left or nil
-  end
   local ahead, all = waiters_ahead(s.queue, s.alive, id, now)
   local wants = ahead[1] and redis.call('HMGET', s.wants, unpack(ahead))
   for i = 1, #ahead do
@@ -4275,25 +4266,11 @@ local function held_back(s, id, spare, now)
   end
 end
 
--- tidy_waiters ends every change of the queue. It drops dead waiters, and updates WAITING.
+-- tidy_waiters ends every change of the queue. It drops dead waiters.
 local function tidy_waiters(s, now)
   local dead = drop_dead(s.queue, s.alive, now)
   if #dead > 0 then
     redis.call('HDEL', s.wants, unpack(dead))
-  end
-  local waiters, last = waiters_ahead(s.queue, s.alive, nil, now), 0
-  local wants = waiters[1] and redis.call('HMGET', s.wants, unpack(waiters))
-  for i = 1, #waiters do
-    if (tonumber(wants[i]) or 1) > 1 then
-      last = math.max(last, redis.call('ZSCORE', s.alive, waiters[i]) + 0)
-    end
-  end
-  if last > now then
-    redis.call('HSET', s.weights, WAITING, int(last))
-    outlive(s.weights, last)
-    protect(s.weights)
-  else
-    redis.call('HDEL', s.weights, WAITING)
   end
 end
 
@@ -5392,7 +5369,7 @@ end
 local spare, retry = max - used - math.max(weight, 1), nil
 if spare < 0 then
   retry = permits_free_in(holders, weights, now, -spare)
-elseif contended or not s.queue then
+elseif contended then
   retry = held_back(s, id, spare, now)
 end
 if retry then

@@ -45,7 +45,7 @@ class Slots:
         """As `locate`, by the server's last answer."""
         names = []
         for key in keys:
-            home = self._sharded and self._home(function, key)
+            home = (self._sharded or function.startswith("balance_")) and self._home(function, key)
             names.append(key.replace(b"{", b"~{%d}{" % _tags()[_slot(home)], 1) if home else key)
         return names
 
@@ -60,7 +60,7 @@ class Slots:
         return None if _slot(home) == _slot(key) else home
 
     async def _is_sharded(self) -> bool:
-        """Whether several shards own slots."""
+        """Whether several shards own slots, or have done so."""
         try:
             info = await self._client.execute_command("CLUSTER INFO")
         except ResponseError as error:
@@ -68,7 +68,7 @@ class Slots:
                 raise
             return False  # a server without a cluster refuses the command
         size = re.search(r"cluster_size\W+(\d+)", str(info))  # some of redis-py's clients parse the reply
-        return bool(size and int(size[1]) > 1)
+        return "cluster_was_split" in str(info) or bool(size and int(size[1]) > 1)
 
 
 def _anchor(function: str, key: bytes) -> bytes:

@@ -35,6 +35,8 @@ class Semaphore:
 
     def acquire(self, weight: int = 1, *, timeout: Time | None = None) -> Acquiring:
         """Waits for `weight` permits, as `Mutex.acquire` does for its lock. Waiters are served in order."""
+        if weight > self._max:
+            raise ValueError(f"weight {weight} exceeds the semaphore's {self._max} permits")
         return Acquiring(self._locker(weight).wait(timeout))
 
     async def in_use(self) -> int:
