@@ -79,4 +79,6 @@ func TestSessionsHaveALimit(t *testing.T) {
 		t.Errorf("%d sessions were admitted, and take %d bytes", n, held)
 	}
 	w.steps("FCALL inc@~0123456789abcdef.2 1 m -> 2; FCALL inc@~0123456789abcdef.3 1 m -> 3")
+	w.steps("FCALL lock_acquire 1 l owner 60000; FCALL lock_release@own 1 l owner -> NOCALLID;" +
+		"FCALL lock_release@~fedcba9876543210.1 1 l owner -> 1")
 }

@@ -127,7 +127,8 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		t.replayed++
 		return replay(out, int(r.Value[headerSize-1]), r.Value[headerSize:])
 	}
-	if c.Spec.CallFlags(c.Args)&command.MayReplicate == 0 { // no-writes
+	flags := c.Spec.CallFlags(c.Args)
+	if flags&command.MayReplicate == 0 { // no-writes
 		return do(c)
 	}
 	s := t.sessionOf(id, user)
@@ -135,7 +136,7 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		return errReleased // a copy that was delayed on its way
 	}
 	diskFull := c.Env.RefuseWrites != nil && c.Env.Removals == command.AllRemovals
-	if err := t.admit(s, user, memory, diskFull); err != nil {
+	if err := t.admit(s, user, memory, diskFull, flags&command.DenyOOM != 0); err != nil {
 		if err == errFull || err == errDisk {
 			t.refused++
 		}
