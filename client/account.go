@@ -51,8 +51,8 @@ type Settlement struct {
 type accountCalls interface {
 	reserve(ctx context.Context, id string, amount int64, ttl time.Duration) (available int64, err error)
 	extend(ctx context.Context, id string, ttl time.Duration) (held bool, err error)
-	// settle returns the outcome as the function numbers it. elapsed is that function's optional argument.
-	settle(ctx context.Context, id string, amount int64, elapsed ...any) (outcome, remaining int64, err error)
+	// settle returns the outcome as the function numbers it.
+	settle(ctx context.Context, id string, amount int64) (outcome, remaining int64, err error)
 	cancel(ctx context.Context, id string) (held bool, err error)
 }
 
@@ -74,11 +74,7 @@ func (a *Account) Reserve(ctx context.Context, id string, amount int64, ttl time
 // It returns ErrLost, and charges nothing, if the id is unknown: its hold was cancelled or expired more than 30 days ago, or its
 // settlement is forgotten.
 func (a *Account) Settle(ctx context.Context, id string, amount int64) (Settlement, error) {
-	return a.settle(ctx, id, amount)
-}
-
-func (a *Account) settle(ctx context.Context, id string, amount int64, elapsed ...any) (Settlement, error) {
-	outcome, remaining, err := a.calls.settle(ctx, id, amount, elapsed...)
+	outcome, remaining, err := a.calls.settle(ctx, id, amount)
 	switch {
 	case err != nil:
 		return Settlement{}, err

@@ -108,8 +108,8 @@ func (b balanceCalls) extend(ctx context.Context, id string, ttl time.Duration) 
 	return n == 1, err
 }
 
-func (b balanceCalls) settle(ctx context.Context, id string, amount int64, elapsed ...any) (outcome, remaining int64, err error) {
-	r, err := b.c.array(ctx, 2, "balance_settle", b.keys, append([]any{id, amount, ms(b.retention)}, elapsed...)...)
+func (b balanceCalls) settle(ctx context.Context, id string, amount int64) (outcome, remaining int64, err error) {
+	r, err := b.c.array(ctx, 2, "balance_settle", b.keys, id, amount, ms(b.retention))
 	if err != nil {
 		return 0, 0, classifyBalanceError(err)
 	}

@@ -7,8 +7,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-
-	"github.com/evald/evald/internal/wire/safecall"
 )
 
 // Create makes the board or, if it is there, gives it these options. The first score makes the board too, so Create is
@@ -38,7 +36,6 @@ func (b *Board) create(ctx context.Context, found *storedBoard, more ...any) err
 	if !b.o.ExpireAt.IsZero() {
 		expireAt = b.o.ExpireAt.UnixMilli()
 	}
-	ctx = safecall.WithoutCallID(ctx) // the caller's id is for the score that makes the board
 	_, err := b.c.Call(ctx, "lb_create", b.keys, append([]any{order, string(b.o.Ranks), ties, b.o.Cap, expireAt}, more...)...)
 	if failedWith(err, "CONFLICT ") {
 		return boardConflict{err}

@@ -82,8 +82,8 @@ func (b budgetCalls) extend(ctx context.Context, id string, ttl time.Duration) (
 	return n == 1, err
 }
 
-func (b budgetCalls) settle(ctx context.Context, id string, amount int64, elapsed ...any) (outcome, remaining int64, err error) {
-	args := append([]any{id, amount, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval)}, elapsed...)
+func (b budgetCalls) settle(ctx context.Context, id string, amount int64) (outcome, remaining int64, err error) {
+	args := []any{id, amount, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval)}
 	r, err := b.l.c.array(ctx, 4, "rl_settle", b.l.reserveKeys(b.owner), args...)
 	if err != nil {
 		return 0, 0, err

@@ -45,6 +45,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -77,6 +78,9 @@ type UnknownOutcomeError = safecall.UnknownOutcomeError
 // an order number, instead of an automatic one. For the server's call-id-ttl, a repeat with the same id and arguments gets the first reply.
 // Another write with the id fails with CALLID, so do not pass the context to a lock or a worker.
 func WithCallID(ctx context.Context, id string) context.Context { return safecall.WithCallID(ctx, id) }
+
+// auxiliary matches the functions that only prepare or end the write for which the caller's id is meant. They are safe to repeat.
+var auxiliary = regexp.MustCompile(`^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$`)
 
 // Options are the options of a Client. The zero value is ready for use.
 type Options struct {
@@ -177,6 +181,9 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 	var write *safecall.SentWrite // nil for a read
 	var unknown func(error) error
 	if !slices.Contains(f.Flags, "no-writes") {
+		if safecall.HasCallID(ctx) && auxiliary.MatchString(name) {
+			ctx = safecall.WithoutCallID(ctx)
+		}
 		write = c.writes.Begin(ctx, f.Idempotent)
 		unknown = write.Unknown
 		defer write.End()

@@ -5,7 +5,6 @@ package client
 import (
 	"context"
 	"sync"
-	"time"
 )
 
 // Hold is an amount of an [Account] that is set aside for running work. It renews itself like a [Lock], and is safe for use by
@@ -17,7 +16,7 @@ type Hold struct {
 
 	mu        sync.Mutex
 	used      int64       // the last amount passed to Settle, or else that of the hold
-	attempted time.Time   // when Settle was first called
+	attempted bool        // Settle was called
 	settled   *Settlement // the server's confirmation
 	cancelled bool
 }
@@ -26,8 +25,8 @@ type Hold struct {
 // spend its amount. Stop, and settle what was used.
 func (h *Hold) Context() context.Context { return h.lease.ctx }
 
-// Settle charges the actual amount once, however long ago the hold was lost. It works when ctx has ended, retries for 5 s during an
-// outage, and can be repeated after an error. It returns ErrLost if the server may have forgotten an earlier attempt.
+// Settle charges the actual amount once, also if the hold was lost. It works when ctx has ended, retries for 5 s during an
+// outage, and can be repeated after an error. Its errors are those of [Account.Settle].
 func (h *Hold) Settle(ctx context.Context, amount int64) (Settlement, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -42,14 +41,11 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 		return Settlement{SettleRepeat, h.settled.Remaining}, nil
 	}
 	h.lease.end(context.Canceled)
-	h.used = amount
-	if h.attempted.IsZero() {
-		h.attempted = time.Now()
-	}
+	h.used, h.attempted = amount, true
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	_, _, err = untilAnswered(ctx, func(ctx context.Context) (_ bool, err error) {
-		s, err = h.account.settle(ctx, h.id, amount, time.Since(h.attempted).Milliseconds())
+		s, err = h.account.Settle(ctx, h.id, amount)
 		return true, err
 	})
 	if err == nil {
@@ -82,7 +78,7 @@ func (h *Hold) cancel(ctx context.Context) error {
 func (h *Hold) finish(ctx context.Context, succeeded bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.attempted.IsZero() && (h.cancelled || !succeeded) {
+	if !h.attempted && (h.cancelled || !succeeded) {
 		return h.cancel(ctx)
 	}
 	_, err := h.settle(ctx, h.used)

@@ -7,7 +7,6 @@
 -- @arg id (string) the hold's id
 -- @arg amount (count) 0 to 10^15; it may exceed the hold
 -- @arg [retention=86400000] (ms) how long the settled id is known; at least a minute
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under half the retention, an unknown id is charged too
 -- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) late: charged after expiry; repeat and unknown charge nothing
 -- @reply balance (integer) top-ups minus charges
 -- @error CONFLICT the id was settled with another amount
@@ -21,13 +20,12 @@
 
 local id, retention = ARGV[1], whole(ARGV[3] or 86400000, 60000, MAX_MS)
 local amount, bad = parse_amount(ARGV[2], 0)
-local elapsed, bad_elapsed = parse_elapsed(ARGV[4])
-bad = bad or bad_elapsed or needs_hold_id(id)
+bad = bad or needs_hold_id(id)
   or needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-local outcome = settlement_of(b, amount, elapsed, retention)
+local outcome = settlement_of(b, amount)
 if outcome == settlement.conflict then
   return amount_conflict('settled', b.amount, amount)
 elseif outcome <= 0 then

@@ -9,7 +9,6 @@
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under 5 minutes, an unknown id is charged too
 -- @reply settled (bool) false: this call charged nothing
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
 -- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
@@ -22,14 +21,13 @@
 -- include: shared/clock.lua ratelimit/shared/reserve.lua
 
 local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil
-local elapsed, bad = parse_elapsed(ARGV[6])
-bad = bad or needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
+local bad = needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 bad = bad or needs(math.ceil((p[1] + actual) / p[2]) * p[3] <= MAX_MS, 'the debt would take more than ten years to fill')
 if bad then return bad end
 
 local b = open_budget(KEYS, id, p, now_ms())
-local outcome = settlement_of(b, actual, elapsed, BUDGET_RETENTION)
+local outcome = settlement_of(b, actual)
 if outcome <= 0 then
   return {0, 0, math.max(0, b.tokens), outcome}
 end

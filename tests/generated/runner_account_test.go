@@ -3,6 +3,7 @@ package generated
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/evald/evald/client"
 )
@@ -90,6 +91,7 @@ func runUnderHold(ctx context.Context, a *account, c accountCall) (any, error) {
 		if c.Lose {
 			a.Cancel(ctx, c.ID)
 			<-ctx.Done()
+			a.Reserve(context.WithoutCancel(ctx), c.ID, c.Amount, time.Millisecond) // leaves what an expired hold does
 		}
 		if c.Used != nil {
 			_, err = h.Settle(ctx, *c.Used)

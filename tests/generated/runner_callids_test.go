@@ -38,6 +38,10 @@ func callIDOperations() map[string]operation {
 			}
 			return object{"first": first}, err
 		}),
+		"connect.charge": op(func(ctx context.Context, a *app, w write) (any, error) {
+			work := func(context.Context, *client.Hold) error { return nil }
+			return nil, client.NewBalance(a.Client, "ann", client.BalanceOptions{}).Do(named(ctx, w), "work", 30, 0, work)
+		}),
 		"connect.score": op(func(ctx context.Context, a *app, w write) (any, error) {
 			r, err := client.NewBoard(a.Client, "g", "goals", client.BoardOptions{}).Submit(named(ctx, w), "ann", 1, "incr", "")
 			return r.Score, err

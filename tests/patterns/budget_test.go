@@ -92,9 +92,10 @@ func TestBalanceIsExactToItsLimit(t *testing.T) {
 			}
 			c.wantError("BADARG", "balance_reserve", k, "\x00record\x00x", 1, day)
 		})
+		c.call("balance_reserve", k, "y", 1, day)
 		c.want("[1 -1]", "balance_settle", k, "x", most)
-		c.unchanged("a refused call", func() { c.wantError("OVERFLOW", "balance_settle", k, "y", most, day, 0) })
-		c.want("[2 -1000000000000000]", "balance_settle", k, "y", most-1, day, 0)
+		c.unchanged("a refused call", func() { c.wantError("OVERFLOW", "balance_settle", k, "y", most) })
+		c.want("[1 -1000000000000000]", "balance_settle", k, "y", most-1)
 		c.want("[1 0]", "balance_top_up", k[:1], "b", most)
 	})
 }
@@ -122,7 +123,7 @@ func TestHoldsOfAnEarlierRelease(t *testing.T) {
 		c.pass(2000)
 		wantOld("[0 1000 870 -1 *]", "rl_reserve", append(slowBucket("a", 100), 1000)...) // d leaves no record
 		c.want("[1 -30 840 2]", "rl_settle", k, slowBucket("c", 30)...)
-		c.want("[1 -40 800 2]", "rl_settle", k, append(slowBucket("d", 40), 0)...)
-		c.want("[1 50 850 1]", "rl_settle", k, slowBucket("a", 50)...)
+		c.want("[0 0 840 -1]", "rl_settle", k, slowBucket("d", 40)...)
+		c.want("[1 50 890 1]", "rl_settle", k, slowBucket("a", 50)...)
 	})
 }

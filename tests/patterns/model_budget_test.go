@@ -27,15 +27,14 @@ type holdsModel struct {
 	*modeler
 	retention int64
 	entries   map[string]holdEntry
-	attempted map[string]int64 // when the settlement of an id's latest work was first tried
-	charged   map[string]bool  // whether that work has been charged
-	seen      map[string]int   // how often each case has come up
+	charged   map[string]bool // whether an id's latest work has been charged
+	seen      map[string]int  // how often each case has come up
 }
 
 func newHoldsModel(m *modeler, retention int64, cases ...string) *holdsModel {
-	h := &holdsModel{m, retention, map[string]holdEntry{}, map[string]int64{}, map[string]bool{}, map[string]int{}}
+	h := &holdsModel{m, retention, map[string]holdEntry{}, map[string]bool{}, map[string]int{}}
 	m.t.Cleanup(func() {
-		for _, name := range append(cases, "1", "2", "0", "-1", "-2", "late without a record", "extended") {
+		for _, name := range append(cases, "1", "2", "0", "-1", "-2", "extended") {
 			if h.seen[name] == 0 && *steps >= 2000 && !*realtime && !m.t.Failed() {
 				m.t.Errorf("the case %q never came up: %v", name, h.seen)
 			}
@@ -77,21 +76,11 @@ func (h *holdsModel) hold(id string, amount, now, ttl int64) {
 		return
 	}
 	h.entries[id] = holdEntry{amount: amount, until: now + ttl}
-	delete(h.attempted, id)
 	delete(h.charged, id)
 }
 
-// elapsed returns the optional argument of a settlement, as an honest caller passes it, or nothing.
-func (h *holdsModel) elapsed(id string) []any {
-	now := h.now() / 1000
-	if _, ok := h.attempted[id]; !ok {
-		h.attempted[id] = now
-	}
-	return pick(h.modeler, nil, []any{now - h.attempted[id]})
-}
-
 // settle returns the outcome of a settlement, and the amount that was still held.
-func (h *holdsModel) settle(id string, amount, now int64, elapsed []any) (outcome, held int64) {
+func (h *holdsModel) settle(id string, amount, now int64) (outcome, held int64) {
 	switch state := h.state(id, now); {
 	case state == "held":
 		outcome, held = 1, h.entries[id].amount
@@ -101,9 +90,6 @@ func (h *holdsModel) settle(id string, amount, now int64, elapsed []any) (outcom
 		outcome = 0
 	case state == "expired":
 		outcome = 2
-	case elapsed != nil && elapsed[0].(int64) < h.retention/2:
-		outcome = 2
-		h.seen["late without a record"]++
 	default:
 		outcome = -1
 	}
@@ -200,11 +186,10 @@ func TestModelBudget(t *testing.T) {
 				}
 				m.check(got, fmt.Sprintf("[%d %d %d]", oneIf(held > 0), held, left), "cancel", id)
 			default:
-				elapsed := h.elapsed(id)
-				got, us := m.timed("rl_settle", k, append([]any{id, n, capacity, refill, interval}, elapsed...)...)
+				got, us := m.timed("rl_settle", k, id, n, capacity, refill, interval)
 				h.book(id, got.([]any)[3].(int64))
 				b, now := open(us)
-				if outcome, held := h.settle(id, n, now, elapsed); outcome > 0 {
+				if outcome, held := h.settle(id, n, now); outcome > 0 {
 					m.check(got, fmt.Sprintf("[1 %d %d %d]", held-n, store(b, held-n, now), outcome), "settle", id, n)
 				} else {
 					m.check(got, fmt.Sprintf("[0 0 %d %d]", max(0, b.tokens), outcome), "settle", id, n)
@@ -262,14 +247,13 @@ func TestModelBalance(t *testing.T) {
 			m.check(got, want, "reserve", id, n)
 		}
 		settle := func(id string, n int64) {
-			elapsed := h.elapsed(id)
-			got, now := call("balance_settle", k, append([]any{id, n, retention}, elapsed...)...)
+			got, now := call("balance_settle", k, id, n, retention)
 			if reply, ok := got.([]any); ok {
 				h.book(id, reply[0].(int64))
 				charged += n * int64(oneIf(reply[0].(int64) > 0))
 			}
 			want := "CONFLICT"
-			if outcome, _ := h.settle(id, n, now, elapsed); outcome != -2 {
+			if outcome, _ := h.settle(id, n, now); outcome != -2 {
 				want = fmt.Sprintf("[%d %d]", outcome, paid-charged)
 			}
 			m.check(got, want, "settle", id, n)

@@ -14,6 +14,7 @@ from redis.backoff import NoBackoff
 
 from evald import GCRA, ConflictError, FixedWindow, LostError, SlidingCounter, SlidingLog, TakenError, TokenBucket
 from evald.asyncio import Evald
+from evald.errors import NotStoredError
 
 HOUR = timedelta(hours=1)
 
@@ -249,3 +250,13 @@ async def test_new_jobs_wake_a_worker(evald):
     finally:
         await worker.stop()
     assert ran == ["a", "b", "c"]
+
+
+async def test_does_not_repeat_work_whose_response_is_not_text(evald):
+    async def work(_):
+        return 201, object()
+
+    key = name()
+    with pytest.raises(NotStoredError):
+        await evald.idempotent(key, "f", work)
+    assert await evald.idempotent(key, "f", work) == ("201", "")

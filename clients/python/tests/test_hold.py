@@ -23,7 +23,8 @@ async def test_a_lost_hold_cancels_the_work_and_can_be_settled(url: str) -> None
         async with hold:
             await balance.cancel("order")
             await asyncio.Event().wait()
-    assert await hold.settle(300) == ("late", 700)
+    await balance.reserve("order", 800, ttl=1)  # leaves what an expired hold does
+    assert (await hold.settle(300)).remaining == 700
 
 
 @pytest.mark.parametrize(("used", "left"), [(300, 700), (None, 1000)])

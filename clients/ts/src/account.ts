@@ -27,7 +27,7 @@ export interface AccountCalls {
   /** Returns what is still available, or throws InsufficientError. */
   reserve(id: string, amount: number, ttl: number): Promise<number>;
   extend(id: string, ttl: number): Promise<boolean>;
-  settle(id: string, amount: number, optional?: { elapsed: number }): Promise<SettleReply>;
+  settle(id: string, amount: number): Promise<SettleReply>;
   cancel(id: string): Promise<boolean>;
 }
 
@@ -99,7 +99,7 @@ export class Account {
 /** An amount that is set aside for running work. It renews itself like a lock. */
 export class Hold {
   /** When `settle` was first called. */
-  private attempted: number | undefined;
+  private attempted = false;
   private settled: Settlement | undefined;
   private cancelled = false;
 
@@ -117,19 +117,18 @@ export class Hold {
   }
 
   /**
-   * Charges the actual amount once, however long ago the hold was lost. It retries for 5 s during an outage, and can be repeated after
-   * an error. Throws LostError if the server may have forgotten an earlier attempt.
+   * Charges the actual amount once, also if the hold was lost. It retries for 5 s during an outage, and can be repeated after
+   * an error. Its errors are those of `Account.settle`.
    */
   async settle(amount: number): Promise<Settlement> {
     if (this.settled) {
       if (amount !== this.used) throw settledOtherwise(this.id);
       return { ...this.settled, outcome: 'repeat' };
     }
-    const attempted = (this.attempted ??= performance.now());
+    this.attempted = true;
     this.used = amount;
     await this.stopRenewing();
-    const request = () => this.calls.settle(this.id, amount, { elapsed: Math.floor(performance.now() - attempted) });
-    const { reply } = await untilAnswered(request, RELEASE_TIMEOUT);
+    const { reply } = await untilAnswered(() => this.calls.settle(this.id, amount), RELEASE_TIMEOUT);
     const settled = settlement(this.id, reply);
     [this.settled, this.used] = [settled, amount];
     return settled;
@@ -145,7 +144,7 @@ export class Hold {
 
   /** @internal Ends the hold after its work, and completes a settlement that has failed. */
   async finish(succeeded: boolean): Promise<void> {
-    if (this.attempted === undefined && (this.cancelled || !succeeded)) await this.cancel();
+    if (!this.attempted && (this.cancelled || !succeeded)) await this.cancel();
     else await this.settle(this.used);
   }
 

@@ -66,8 +66,8 @@ function balanceCalls(functions: Ratelimit, keys: Keys, retention: number): Acco
       }
     },
     extend: (id, hold) => functions.balanceExtend({ ...keys, id, hold }),
-    async settle(id, amount, optional) {
-      const { outcome, balance } = await functions.balanceSettle({ ...keys, id, amount, retention, ...optional });
+    async settle(id, amount) {
+      const { outcome, balance } = await functions.balanceSettle({ ...keys, id, amount, retention });
       return { outcome, remaining: balance };
     },
     cancel: (id) => functions.balanceCancel({ ...keys, id }),

@@ -16,7 +16,7 @@ export function budgetCalls(
       return remaining;
     },
     extend: (id, hold) => functions.rlExtend({ ...budget, id, hold }),
-    settle: (id, actual, optional) => functions.rlSettle({ ...budget, id, actual, ...optional }),
+    settle: (id, actual) => functions.rlSettle({ ...budget, id, actual }),
     cancel: async (id) => (await functions.rlCancel({ ...budget, id })).cancelled,
   };
 }

@@ -33,7 +33,7 @@ const idempotent: string[] = [
 export class UnknownOutcomeError extends globalThis.Error {
   override name = 'UnknownOutcomeError';
   readonly code: unknown;
-  /** Repeat the call with this id to learn the outcome: see `withCallId`. There is none if the server takes no ids, or the call needs none. */
+  /** Repeat the call with this id to learn the outcome: see `withCallId`. An idempotent call has none, nor has one to Redis. */
   readonly callId: string | undefined;
   constructor(cause: any, callId?: string) {
     super(`outcome unknown: ${cause?.message ?? cause}${callId === undefined ? '' : ` (call id ${JSON.stringify(callId)})`}`);
@@ -425,7 +425,8 @@ export type httpOptions = {
 };
 
 function noAnswer(why: any): unknown {
-  return Object.assign(new host.Error(`No answer over HTTP: ${why?.cause?.message || why?.message || why}`), { cause: why, temporary: true });
+  const error = new host.Error(`No answer over HTTP: ${why?.cause?.message || why?.message || why}`);
+  return Object.assign(error, { cause: why, temporary: true });
 }
 
 /** Decodes a result whose strings are in base64. A long integer arrives as `{ digits }`, so that nothing rounds it. */
@@ -1705,15 +1706,13 @@ export class Ratelimit {
     amount: number;
     /** ms: how long the settled id is known; at least a minute; default 86400000 */
     retention?: number;
-    /** ms: time since the first attempt to settle this id. If it is under half the retention, an unknown id is charged too */
-    elapsed?: number;
   }): Promise<{
     /** late: charged after expiry; repeat and unknown charge nothing */
     outcome: 'charged' | 'late' | 'repeat' | 'unknown';
     /** top-ups minus charges */
     balance: number;
   }> {
-    const reply = await this.call('balance_settle', [text(o.account), text(o.holds), text(o.costs)], [text(o.id), text(o.amount), ...upTo([['retention', o.retention == null ? undefined : durationText(o.retention), '86400000'], ['elapsed', o.elapsed == null ? undefined : durationText(o.elapsed)]])], false, true)
+    const reply = await this.call('balance_settle', [text(o.account), text(o.holds), text(o.costs)], [text(o.id), text(o.amount), ...upTo([['retention', o.retention == null ? undefined : durationText(o.retention), '86400000']])], false, true)
       .catch(declared('CONFLICT', 'OVERFLOW'));
     const r = new Reader(reply);
     return {
@@ -2239,8 +2238,6 @@ export class Ratelimit {
     refill: number;
     /** ms: time between refills */
     interval: number;
-    /** ms: time since the first attempt to settle this id. If it is under 5 minutes, an unknown id is charged too */
-    elapsed?: number;
   }): Promise<{
     /** false: this call charged nothing */
     settled: boolean;
@@ -2251,7 +2248,7 @@ export class Ratelimit {
     /** late: charged after expiry; conflict: settled at another amount */
     outcome: 'charged' | 'late' | 'repeat' | 'unknown' | 'conflict';
   }> {
-    const reply = await this.call('rl_settle', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.actual), text(o.capacity), text(o.refill), durationText(o.interval), ...upTo([['elapsed', o.elapsed == null ? undefined : durationText(o.elapsed)]])], false, true);
+    const reply = await this.call('rl_settle', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.actual), text(o.capacity), text(o.refill), durationText(o.interval)], false, true);
     const r = new Reader(reply);
     return {
       settled: r.bool(),
@@ -6520,12 +6517,6 @@ local function needs_hold_id(id)
   return needs_text(id, 'id') or needs(string.sub(id, 1, #RECORD) ~= RECORD, 'id must not begin with \\\\0record\\\\0')
 end
 
--- parse_elapsed reads the optional argument of a settlement, and returns an error reply if it is invalid.
-local function parse_elapsed(s)
-  local elapsed = s and whole(s, 0, MAX_MS)
-  return elapsed, needs(elapsed or not s, 'elapsed must be a whole number of milliseconds from 0 to 315360000000')
-end
-
 -- read_holds writes nothing, and fails on keys of another type. Its result has:
 --   due       up to limit expired holds, and that of id if it has expired; each {id, deadline, amount}
 --   state     of id: 'held', 'expired', 'settled', or nil if it is unknown
@@ -6606,15 +6597,13 @@ local function settle_hold(h, actual, retention)
   return held
 end
 
--- settlement_of decides a settlement: a positive outcome is to be charged. elapsed is the time since the caller's first attempt. While
--- that is short, an attempt that succeeded still has its record, so an id without one has not been charged. Half the retention is
--- the margin for clocks and requests in flight.
-local function settlement_of(h, actual, elapsed, retention)
+-- settlement_of decides a settlement: a positive outcome is to be charged.
+local function settlement_of(h, actual)
   if h.state == 'held' then
     return settlement.charged
   elseif h.state == 'settled' then
     return h.amount == actual and settlement.repeated or settlement.conflict
-  elseif h.state == 'expired' or elapsed and elapsed < retention / 2 then
+  elseif h.state == 'expired' then
     return settlement.late
   end
   return settlement.unknown
@@ -7003,6 +6992,9 @@ local function store_budget(b, tokens)
   end
   redis.call('PEXPIREAT', b.holds, int(expiry))
   redis.call('PEXPIREAT', b.costs, int(expiry))
+  protect(b.bucket) -- without its holds a bucket would keep their estimates, and without the bucket they would be charged to a full one
+  protect(b.holds)
+  protect(b.costs)
 end
 
 -- reserve_tokens makes the hold of b.id, or extends it.
@@ -7619,7 +7611,6 @@ end),
 -- @arg id (string) the hold's id
 -- @arg amount (count) 0 to 10^15; it may exceed the hold
 -- @arg [retention=86400000] (ms) how long the settled id is known; at least a minute
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under half the retention, an unknown id is charged too
 -- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) late: charged after expiry; repeat and unknown charge nothing
 -- @reply balance (integer) top-ups minus charges
 -- @error CONFLICT the id was settled with another amount
@@ -7634,17 +7625,16 @@ redis.register_function{
   description = "Charge the actual amount of a hold once, also if it has expired or the balance goes negative.",
   flags = {'allow-oom'},
   callback = part('balance_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention] [elapsed]') end
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention]') end
 
 local id, retention = ARGV[1], whole(ARGV[3] or 86400000, 60000, MAX_MS)
 local amount, bad = parse_amount(ARGV[2], 0)
-local elapsed, bad_elapsed = parse_elapsed(ARGV[4])
-bad = bad or bad_elapsed or needs_hold_id(id)
+bad = bad or needs_hold_id(id)
   or needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-local outcome = settlement_of(b, amount, elapsed, retention)
+local outcome = settlement_of(b, amount)
 if outcome == settlement.conflict then
   return amount_conflict('settled', b.amount, amount)
 elseif outcome <= 0 then
@@ -8258,7 +8248,6 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under 5 minutes, an unknown id is charged too
 -- @reply settled (bool) false: this call charged nothing
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
 -- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
@@ -8273,17 +8262,16 @@ redis.register_function{
   description = "Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative.",
   flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval [elapsed]') end
+if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
 
 local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil
-local elapsed, bad = parse_elapsed(ARGV[6])
-bad = bad or needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
+local bad = needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 bad = bad or needs(math.ceil((p[1] + actual) / p[2]) * p[3] <= MAX_MS, 'the debt would take more than ten years to fill')
 if bad then return bad end
 
 local b = open_budget(KEYS, id, p, now_ms())
-local outcome = settlement_of(b, actual, elapsed, BUDGET_RETENTION)
+local outcome = settlement_of(b, actual)
 if outcome <= 0 then
   return {0, 0, math.max(0, b.tokens), outcome}
 end

@@ -25,7 +25,7 @@ export type IdempotentWork = (signal: AbortSignal) => Promise<WorkResponse> | Wo
 
 interface WorkResponse {
   status: string | number;
-  body: string;
+  body?: string | null;
 }
 
 /** The work has run, but its response was not stored: another caller has the key. With a `cause`, the server has not confirmed it. */
@@ -73,11 +73,21 @@ export async function idempotent(
   } finally {
     await lock.release().catch(() => {}); // the work's error or the completion says more
   }
-  const response = { status: text(result?.status), body: text(result?.body) };
+  let invalid: unknown;
+  const storable = (value: string | number) => {
+    try {
+      return text(value);
+    } catch (error) {
+      invalid = error;
+      return ''; // the key must still be completed, or the work would run again
+    }
+  };
+  const response = { status: storable(result?.status), body: storable(result?.body ?? '') };
   const complete = () => functions.idemComplete({ record, token: begun.token, ...response, ttl: Math.ceil(ttl), fingerprint });
   const { reply: stored } = await untilAnswered(complete, Math.max(lease, RELEASE_TIMEOUT)).catch((error: unknown) => {
     throw new NotStoredError(response, error);
   });
   if (!stored) throw new NotStoredError(response);
+  if (invalid) throw new NotStoredError(response, new TypeError('it is not text, so repeats get an empty one', { cause: invalid }));
   return response;
 }

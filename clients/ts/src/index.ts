@@ -23,6 +23,9 @@ export interface EvaldOptions {
   logger?: Logger;
 }
 
+/** The functions that only prepare or end the write for which the caller's id is meant. They are safe to repeat. */
+const AUXILIARY = /^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$/;
+
 function typedCalls(call: functions.Call): Evald['functions'] {
   return {
     lock: new functions.Lock(call),
@@ -78,8 +81,7 @@ export class Evald {
    */
   withCallId(id: string): Evald {
     const named = functions.withCallId(this.call, id);
-    // The id is for the score that makes a board.
-    const call: functions.Call = (name, ...rest) => (name === 'lb_create' ? this.call : named)(name, ...rest);
+    const call: functions.Call = (name, ...rest) => (AUXILIARY.test(name) ? this.call : named)(name, ...rest);
     call.watch = this.call.watch!;
     return Object.assign(Object.create(this) as Evald, { call, functions: typedCalls(call) });
   }

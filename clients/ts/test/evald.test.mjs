@@ -240,3 +240,9 @@ describe('web servers', () => {
 it('is a CommonJS module, too', () => {
   assert.equal(typeof createRequire(import.meta.url)('evald').Evald, 'function');
 });
+
+it('does not repeat work whose response is not text', async () => {
+  const evald = new Evald(ioredis), key = name();
+  await assert.rejects(evald.idempotent(key, 'f', () => ({ status: 201, body: { paid: true } })), { name: 'NotStoredError' });
+  assert.deepEqual(await evald.idempotent(key, 'f', () => assert.fail('it ran again')), { status: '201', body: '' });
+});

@@ -17,12 +17,6 @@ local function needs_hold_id(id)
   return needs_text(id, 'id') or needs(string.sub(id, 1, #RECORD) ~= RECORD, 'id must not begin with \\0record\\0')
 end
 
--- parse_elapsed reads the optional argument of a settlement, and returns an error reply if it is invalid.
-local function parse_elapsed(s)
-  local elapsed = s and whole(s, 0, MAX_MS)
-  return elapsed, needs(elapsed or not s, 'elapsed must be a whole number of milliseconds from 0 to 315360000000')
-end
-
 -- read_holds writes nothing, and fails on keys of another type. Its result has:
 --   due       up to limit expired holds, and that of id if it has expired; each {id, deadline, amount}
 --   state     of id: 'held', 'expired', 'settled', or nil if it is unknown
@@ -103,15 +97,13 @@ local function settle_hold(h, actual, retention)
   return held
 end
 
--- settlement_of decides a settlement: a positive outcome is to be charged. elapsed is the time since the caller's first attempt. While
--- that is short, an attempt that succeeded still has its record, so an id without one has not been charged. Half the retention is
--- the margin for clocks and requests in flight.
-local function settlement_of(h, actual, elapsed, retention)
+-- settlement_of decides a settlement: a positive outcome is to be charged.
+local function settlement_of(h, actual)
   if h.state == 'held' then
     return settlement.charged
   elseif h.state == 'settled' then
     return h.amount == actual and settlement.repeated or settlement.conflict
-  elseif h.state == 'expired' or elapsed and elapsed < retention / 2 then
+  elseif h.state == 'expired' then
     return settlement.late
   end
   return settlement.unknown

@@ -1,6 +1,6 @@
 -- Budgets: holds on a token bucket. The estimate is taken at once, the difference settled later. A hold that is not settled in time
 -- goes back to the bucket.
--- include: shared/args.lua ratelimit/shared/holds.lua ratelimit/shared/token_bucket.lua
+-- include: shared/args.lua shared/protect.lua ratelimit/shared/holds.lua ratelimit/shared/token_bucket.lua
 
 local BUDGET_RETENTION = 600000 -- of a settled id: 10 minutes
 -- This field of costs has the moment by which every hold has expired and the bucket has refilled. A hold that is swept later gives
@@ -62,6 +62,9 @@ local function store_budget(b, tokens)
   end
   redis.call('PEXPIREAT', b.holds, int(expiry))
   redis.call('PEXPIREAT', b.costs, int(expiry))
+  protect(b.bucket) -- without its holds a bucket would keep their estimates, and without the bucket they would be charged to a full one
+  protect(b.holds)
+  protect(b.costs)
 end
 
 -- reserve_tokens makes the hold of b.id, or extends it.

@@ -19,7 +19,7 @@ const shared = {
   cancelHold: ({ hold }) => hold.cancel(),
   run: ({ account }, { id, amount, ttl, lose, used, cancel, fail }) =>
     account.run(id, amount, async (hold) => {
-      if (lose) await Promise.all([once(hold.signal, 'abort'), account.cancel(id)]);
+      if (lose) await Promise.all([once(hold.signal, 'abort'), account.cancel(id)]).then(() => account.reserve(id, amount, { ttl: 1 }));
       if (used !== undefined) await hold.settle(used);
       if (cancel) await hold.cancel();
       if (fail) throw new Error('the work failed');

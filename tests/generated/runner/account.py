@@ -31,6 +31,7 @@ async def run(
                 await done(self.account.cancel(call["id"]))
                 while ASYNCIO or hold.held:
                     await asyncio.sleep(0.01)
+            await done(self.account.reserve(call["id"], call["amount"], ttl=1))
         if used is not None:
             await done(hold.settle(used))
         if cancel:

@@ -11,5 +11,6 @@ export default {
       return { unknown: error.message.includes(error.callId), callId: error.callId };
     }
   },
+  'connect.charge': (evald, { callId }) => named(evald, callId).balance('ann').run('work', 30, () => {}),
   'connect.score': async (evald, { callId }) => (await named(evald, callId).board('g', 'goals').submit('ann', 1, { op: 'incr' })).score,
 };

@@ -24,4 +24,9 @@ async def score(app: Any, callId: str) -> float:
     return (await done(named(app, callId).board("g", "goals").submit("ann", 1, op="incr"))).score
 
 
-OPERATIONS = {"connect.sequence": sequence, "connect.score": score}
+async def charge(app: Any, callId: str) -> None:
+    hold = await done(named(app, callId).balance("ann").hold("work", 30))
+    await done(hold.settle(30))
+
+
+OPERATIONS = {"connect.charge": charge, "connect.sequence": sequence, "connect.score": score}

@@ -1794,13 +1794,13 @@ class Ratelimit:
         Error SETTLED: the id has been charged."""
         return _read_balance_reserve(self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
 
-    def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, elapsed: float | timedelta | None = None) -> BalanceSettle:
+    def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceSettle:
         """Charge the actual amount of a hold once, also if it has expired or the balance goes negative.
 
         Error CONFLICT: the id was settled with another amount.
 
         Error OVERFLOW: the debt would exceed 10^15."""
-        return _read_balance_settle(self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("elapsed", _duration(elapsed, 1000), None))], False))
+        return _read_balance_settle(self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
 
     def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
         """Add a payment to a prepaid balance, once for each id.
@@ -1870,9 +1870,9 @@ class Ratelimit:
         Returns keys that existed and were deleted."""
         return _read_rl_reset(self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, elapsed: float | timedelta | None = None) -> RlSettle:
+    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
         """Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative."""
-        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("elapsed", _duration(elapsed, 1000), None))], False))
+        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
     def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         """Limit calls with a sliding window counter, which is approximate and uses constant memory."""
@@ -1918,8 +1918,8 @@ class AsyncRatelimit:
     async def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta) -> BalanceReserve:
         return _read_balance_reserve(await self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
 
-    async def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, elapsed: float | timedelta | None = None) -> BalanceSettle:
-        return _read_balance_settle(await self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("elapsed", _duration(elapsed, 1000), None))], False))
+    async def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceSettle:
+        return _read_balance_settle(await self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
 
     async def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
         return _read_balance_top_up(await self._call("balance_top_up", [_text(account)], [_text(id), _text(amount)], False))
@@ -1966,8 +1966,8 @@ class AsyncRatelimit:
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
         return _read_rl_reset(await self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, elapsed: float | timedelta | None = None) -> RlSettle:
-        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("elapsed", _duration(elapsed, 1000), None))], False))
+    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
+        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
     async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
@@ -5619,12 +5619,6 @@ local function needs_hold_id(id)
   return needs_text(id, 'id') or needs(string.sub(id, 1, #RECORD) ~= RECORD, 'id must not begin with \\\\0record\\\\0')
 end
 
--- parse_elapsed reads the optional argument of a settlement, and returns an error reply if it is invalid.
-local function parse_elapsed(s)
-  local elapsed = s and whole(s, 0, MAX_MS)
-  return elapsed, needs(elapsed or not s, 'elapsed must be a whole number of milliseconds from 0 to 315360000000')
-end
-
 -- read_holds writes nothing, and fails on keys of another type. Its result has:
 --   due       up to limit expired holds, and that of id if it has expired; each {id, deadline, amount}
 --   state     of id: 'held', 'expired', 'settled', or nil if it is unknown
@@ -5705,15 +5699,13 @@ local function settle_hold(h, actual, retention)
   return held
 end
 
--- settlement_of decides a settlement: a positive outcome is to be charged. elapsed is the time since the caller's first attempt. While
--- that is short, an attempt that succeeded still has its record, so an id without one has not been charged. Half the retention is
--- the margin for clocks and requests in flight.
-local function settlement_of(h, actual, elapsed, retention)
+-- settlement_of decides a settlement: a positive outcome is to be charged.
+local function settlement_of(h, actual)
   if h.state == 'held' then
     return settlement.charged
   elseif h.state == 'settled' then
     return h.amount == actual and settlement.repeated or settlement.conflict
-  elseif h.state == 'expired' or elapsed and elapsed < retention / 2 then
+  elseif h.state == 'expired' then
     return settlement.late
   end
   return settlement.unknown
@@ -6102,6 +6094,9 @@ local function store_budget(b, tokens)
   end
   redis.call('PEXPIREAT', b.holds, int(expiry))
   redis.call('PEXPIREAT', b.costs, int(expiry))
+  protect(b.bucket) -- without its holds a bucket would keep their estimates, and without the bucket they would be charged to a full one
+  protect(b.holds)
+  protect(b.costs)
 end
 
 -- reserve_tokens makes the hold of b.id, or extends it.
@@ -6718,7 +6713,6 @@ end),
 -- @arg id (string) the hold's id
 -- @arg amount (count) 0 to 10^15; it may exceed the hold
 -- @arg [retention=86400000] (ms) how long the settled id is known; at least a minute
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under half the retention, an unknown id is charged too
 -- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) late: charged after expiry; repeat and unknown charge nothing
 -- @reply balance (integer) top-ups minus charges
 -- @error CONFLICT the id was settled with another amount
@@ -6733,17 +6727,16 @@ redis.register_function{
   description = \"Charge the actual amount of a hold once, also if it has expired or the balance goes negative.\",
   flags = {'allow-oom'},
   callback = part('balance_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention] [elapsed]') end
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention]') end
 
 local id, retention = ARGV[1], whole(ARGV[3] or 86400000, 60000, MAX_MS)
 local amount, bad = parse_amount(ARGV[2], 0)
-local elapsed, bad_elapsed = parse_elapsed(ARGV[4])
-bad = bad or bad_elapsed or needs_hold_id(id)
+bad = bad or needs_hold_id(id)
   or needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-local outcome = settlement_of(b, amount, elapsed, retention)
+local outcome = settlement_of(b, amount)
 if outcome == settlement.conflict then
   return amount_conflict('settled', b.amount, amount)
 elseif outcome <= 0 then
@@ -7357,7 +7350,6 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @arg [elapsed] (ms) time since the first attempt to settle this id. If it is under 5 minutes, an unknown id is charged too
 -- @reply settled (bool) false: this call charged nothing
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
 -- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
@@ -7372,17 +7364,16 @@ redis.register_function{
   description = \"Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative.\",
   flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval [elapsed]') end
+if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
 
 local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil
-local elapsed, bad = parse_elapsed(ARGV[6])
-bad = bad or needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
+local bad = needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 bad = bad or needs(math.ceil((p[1] + actual) / p[2]) * p[3] <= MAX_MS, 'the debt would take more than ten years to fill')
 if bad then return bad end
 
 local b = open_budget(KEYS, id, p, now_ms())
-local outcome = settlement_of(b, actual, elapsed, BUDGET_RETENTION)
+local outcome = settlement_of(b, actual)
 if outcome <= 0 then
   return {0, 0, math.max(0, b.tokens), outcome}
 end

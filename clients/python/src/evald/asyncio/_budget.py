@@ -46,6 +46,6 @@ class Budget(Account):
     async def _extend(self, id: str, ttl: int) -> bool:
         return await self._functions.rl_extend(**self._bucket, id=id, hold=ttl)
 
-    async def _settle(self, id: str, amount: int, elapsed: int | None) -> tuple[Outcome, int]:
-        r = await self._functions.rl_settle(**self._bucket, id=id, actual=amount, elapsed=elapsed)
+    async def _settle(self, id: str, amount: int) -> tuple[Outcome, int]:
+        r = await self._functions.rl_settle(**self._bucket, id=id, actual=amount)
         return r.outcome, r.remaining

@@ -25,6 +25,13 @@ Work = Callable[[Lock], Awaitable[Result]]
 """Gets the lease, and returns a status and a body."""
 
 
+def _storable(value: object) -> str | None:
+    try:
+        return text(value)
+    except (TypeError, ValueError):
+        return None
+
+
 class Request:
     """One call of `Evald.idempotent`. Times are milliseconds."""
 
@@ -65,15 +72,18 @@ class Request:
         return StoredResponse(self._begun.status, self._begun.body)
 
     async def _store(self, result: Any) -> StoredResponse:
-        if not isinstance(result, (tuple, list)) or len(result) != 2:
-            raise TypeError("the work has run, but did not return a status and a body, so nothing was stored")
-        response, timeout = StoredResponse(*map(text, result)), max(self._lease / 1000, RELEASE_TIMEOUT)
+        # The key is completed whatever the work has returned, or the work would run again.
+        status, body = result if isinstance(result, (tuple, list)) and len(result) == 2 else (None, None)
+        texts = [_storable(status), _storable("" if body is None else body)]
+        response, timeout = StoredResponse(*(t or "" for t in texts)), max(self._lease / 1000, RELEASE_TIMEOUT)
         try:
             await Flight().finish(lambda: release_with_retries(lambda: self._complete(response), True, timeout))
         except Exception as error:
             raise NotStoredError(response, str(error)) from error
         if not self._stored:
             raise NotStoredError(response, "the key was lost")
+        if None in texts:
+            raise NotStoredError(response, "it is not a status and a text, so repeats get an empty one")
         return response
 
     async def _begin(self, token: str) -> Attempt:

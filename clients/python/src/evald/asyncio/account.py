@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from abc import ABC, abstractmethod
 from types import TracebackType
 from typing import Literal
@@ -53,7 +52,7 @@ class Account(ABC):
         Raises ConflictError if the id was settled with another amount. Raises LostError, and charges nothing, if the id
         is unknown: its hold was cancelled or expired more than 30 days ago, or its settlement is forgotten.
         """
-        return _settlement(id, *await self._settle(id, amount, None))
+        return _settlement(id, *await self._settle(id, amount))
 
     @abstractmethod
     async def cancel(self, id: str) -> bool:
@@ -81,7 +80,7 @@ class Account(ABC):
     async def _extend(self, id: str, ttl: int) -> bool: ...
 
     @abstractmethod
-    async def _settle(self, id: str, amount: int, elapsed: int | None) -> tuple[Outcome, int]: ...
+    async def _settle(self, id: str, amount: int) -> tuple[Outcome, int]: ...
 
 
 class Hold:
@@ -94,7 +93,7 @@ class Hold:
     def __init__(self, account: Account, id: str, amount: int, lease: Lock) -> None:
         self._account, self._id, self._lease = account, id, lease
         self._used = amount  # the last amount passed to settle, or else that of the hold
-        self._attempted: float | None = None  # when settle was first called
+        self._attempted = False  # settle was called
         self._settled: Settlement | None = None
         self._cancelled = False
         self._flight = Flight()  # its calls go on if their caller is cancelled
@@ -105,29 +104,29 @@ class Hold:
 
     def check(self) -> None:
         """Raises LostError if the hold was lost. Other work may then spend it: stop, and settle what was used."""
-        if self._attempted is None and not self._cancelled:
+        if not self._attempted and not self._cancelled:
             self._lease.check()
 
     async def settle(self, amount: int) -> Settlement:
-        """Charges the actual amount once, however long ago the hold was lost.
+        """Charges the actual amount once, also if the hold was lost.
 
-        It retries for 5 s during an outage, and can be repeated after an error. Raises LostError if the server may have
-        forgotten an earlier attempt.
+        It retries for 5 s during an outage, and can be repeated after an error. Its errors are those of
+        `Account.settle`.
         """
         if self._settled:
             if amount != self._used:
                 raise _settled_otherwise(self._id)
             return self._settled._replace(outcome="repeat")
-        attempted = self._attempted = self._attempted or time.monotonic()
+        self._attempted = True
         self._used = amount
-        return await self._flight.run(f"settle {amount}", lambda: self._charge(amount, attempted))
+        return await self._flight.run(f"settle {amount}", lambda: self._charge(amount))
 
     async def cancel(self) -> None:
         """Ends the hold without a charge. If that fails, the hold expires.
 
         It does nothing if the hold is lost or `settle` has been called.
         """
-        if self._attempted is None and not self._cancelled:
+        if not self._attempted and not self._cancelled:
             self._cancelled = True
             await self._flight.run("cancel", self._give_back)
 
@@ -149,7 +148,7 @@ class Hold:
     async def _finish(self, succeeded: bool) -> None:
         """Ends the hold after its work, and completes a settlement that has failed."""
         try:
-            if self._attempted is None and (self._cancelled or not succeeded):
+            if not self._attempted and (self._cancelled or not succeeded):
                 await self.cancel()
             else:
                 await self.settle(self._used)
@@ -169,12 +168,11 @@ class Hold:
         if await self._stop_renewing():  # the id of a lost hold may be another caller's by now
             await within(RELEASE_TIMEOUT, lambda: self._account.cancel(self._id))
 
-    async def _charge(self, amount: int, attempted: float) -> Settlement:
+    async def _charge(self, amount: int) -> Settlement:
         replies: list[tuple[Outcome, int]] = []
 
         async def attempt() -> bool:
-            elapsed = int((time.monotonic() - attempted) * 1000)
-            replies.append(await self._account._settle(self._id, amount, elapsed))
+            replies.append(await self._account._settle(self._id, amount))
             return True
 
         await self._stop_renewing()

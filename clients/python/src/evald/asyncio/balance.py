@@ -69,9 +69,7 @@ class Balance(Account):
     async def _extend(self, id: str, ttl: int) -> bool:
         return await self._functions.balance_extend(**self._keys, id=id, hold=ttl)
 
-    async def _settle(self, id: str, amount: int, elapsed: int | None) -> tuple[Outcome, int]:
+    async def _settle(self, id: str, amount: int) -> tuple[Outcome, int]:
         with _conflicts():
-            r = await self._functions.balance_settle(
-                **self._keys, id=id, amount=amount, retention=self._retention, elapsed=elapsed
-            )
+            r = await self._functions.balance_settle(**self._keys, id=id, amount=amount, retention=self._retention)
         return r.outcome, r.balance

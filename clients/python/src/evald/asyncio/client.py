@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import copy
 import math
+import re
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -189,6 +190,8 @@ _CHECK_WAIT = 2  # seconds that calls wait for the first version check, which a 
 # Later checks repair a library that an older client has overwritten: FUNCTION LOAD has no compare-and-set.
 _CHECK_INTERVAL = 60
 _CHECK_RETRY = 1
+# These only prepare or end the write for which the caller's id is meant, and are safe to repeat.
+_AUXILIARY = re.compile(r"^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$")
 _LIBRARY_OF = {name: library for library, (names, _) in functions.libraries.items() for name in names}
 
 
@@ -203,7 +206,7 @@ class Connection(functions.AsyncEvaldSender):
         self._due: dict[str, float] = {}  # of each library's next check; without an entry, calls wait for the first
 
     def _own_id(self, function: str) -> str | None:
-        return None if function == "lb_create" else self._call_id  # the id is for the score that makes a board
+        return None if self._call_id is None or _AUXILIARY.search(function) else self._call_id
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return self._slots.as_last_located("lb_top", super()._live_keys(keys))  # Board.watch has just called it

@@ -1,0 +1,13 @@
+package safecall
+
+// Generated clients do not need this file.
+
+import "context"
+
+// HasCallID reports whether ctx is from [WithCallID].
+func HasCallID(ctx context.Context) bool { return ctx.Value(callIDKey{}) != nil }
+
+// WithoutCallID undoes [WithCallID].
+func WithoutCallID(ctx context.Context) context.Context {
+	return context.WithValue(ctx, callIDKey{}, nil)
+}
