@@ -43,6 +43,7 @@ func constantFields() map[string]string {
 		"a promoted server keeps no earlier replication id":                  "second_repl_offset", // and master_replid2
 		"only under Raft, which has no backlog or sync of Redis's kind": `repl_backlog_active repl_backlog_size repl_backlog_histlen
 			repl_backlog_first_byte_offset master_sync_in_progress`,
+		"it is absent before the first split":  "cluster_was_split",
 		"unreachable slots count as pfail":     "cluster_slots_fail",
 		"the code has a branch for each value": "role connected_slaves archive_enabled shard_time_offset_ms",
 		"the Sentinel port describes one cluster, and runs no scripts": `redis_mode sentinel_masters sentinel_tilt sentinel_running_scripts
