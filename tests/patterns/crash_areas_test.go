@@ -193,7 +193,7 @@ func crashUtil(c *crasher) (work func(int, string), check func()) {
 			}
 		}, func() {
 			waiting := c.rdb.ZCard(ctx, queue[0]).Val() + c.rdb.ZCard(ctx, queue[2]).Val()
-			if ran := pushes.Load() - waiting; ran < done.Load() || waiting*4+1 != c.rdb.HLen(ctx, queue[3]).Val() {
+			if ran := pushes.Load() - waiting; ran < done.Load() || waiting*4+2 != c.rdb.HLen(ctx, queue[3]).Val() { // 2: seq, lease
 				c.t.Errorf("%d pushes, %d jobs waiting or leased, %d acknowledged", pushes.Load(), waiting, done.Load())
 			}
 			for job, n := range claims {
