@@ -30,6 +30,8 @@ async def main(directory: str, address: str) -> None:
     package = importlib.import_module("evald.asyncio" if ASYNCIO else "evald")
     logging.getLogger("evald").addHandler(Warnings())
     opened: dict[str, Any] = {}
+    # redis-py 4 disconnects a collected client after its sockets are closed, and so unregisters reused descriptors.
+    kept: list[Any] = []
 
     def connect(
         _: None, address: str = address, pool: int | None = None, driverTimeout: int | None = None, **options: Any
@@ -44,6 +46,7 @@ async def main(directory: str, address: str) -> None:
         if "over" in options:
             over = options.pop("over")
             client = opened[str(over)] = opened.get(str(over)) or dial(**over)
+        kept.append(client)
         Warnings.lines.clear()
         return package.Evald(client, **options)
 
