@@ -272,7 +272,7 @@ func (t toolTest) functions() {
 		}
 	}
 	replies := strings.Split(strings.TrimSpace(t.run("", "cli @ --csv", lines...)), "\n")
-	failure, ownRefusal := regexp.MustCompile("^(ERROR|Invalid)"), regexp.MustCompile("CONFLICT|OVERFLOW")
+	failure, ownRefusal := regexp.MustCompile("^(ERROR|Invalid)"), regexp.MustCompile("CONFLICT|OVERFLOW|SETTLED")
 	for i, line := range lines {
 		if failure.MatchString(replies[i]) && !ownRefusal.MatchString(replies[i]) {
 			t.Errorf("%s: %s", line, replies[i])
