@@ -101,24 +101,37 @@ func (r *Reader) lent() bool {
 // Filled. Space ends the loan of Feed, as Keep does.
 func (r *Reader) Space(n int) []byte {
 	r.Keep()
-	if r.base > 0 && cap(r.buf)-len(r.buf) < n {
-		r.own = r.own[:bigcopy.Copy(r.own[:cap(r.own)], r.buf[r.base:])]
-		r.buf, r.pos, r.base = r.own, r.pos-r.base, 0
-	}
 	if len(r.buf) == 0 {
 		r.buf = r.own[:0]
 	}
 	if cap(r.buf)-len(r.buf) < n {
-		size := max(2*cap(r.buf), len(r.buf)+n)
-		whole := max(len(r.buf), r.pos+r.bulk+1) + n
-		if r.bulk > 0 { // the argument that is arriving needs no more
-			size = min(size, whole)
-		}
-		grown := bigcopy.Append(r.Spare.take(size, whole), r.buf)
-		r.Spare.put(r.own)
-		r.buf, r.own = grown, grown
+		r.makeRoom(n)
 	}
 	return r.buf[len(r.buf):cap(r.buf)]
+}
+
+// makeRoom moves the unfinished bytes to the start of the buffer, or to a larger one, so that n more fit.
+//
+// The buffer doubles, but not far beyond the end of the argument that is arriving: a huge argument must not take twice its size.
+// The spare room is in proportion to the other bytes. Otherwise each further argument or command would copy them all again.
+func (r *Reader) makeRoom(n int) {
+	pending := r.buf[r.base:]
+	arriving := min(r.bulk, len(r.buf)-r.pos)
+	room := n + (len(pending)-arriving)/2
+	r.pos, r.base = r.pos-r.base, 0
+	if len(pending)+room <= cap(r.own) {
+		r.own = r.own[:bigcopy.Copy(r.own[:cap(r.own)], pending)]
+	} else {
+		size := max(2*cap(r.own), len(pending)+n)
+		whole := max(len(pending), r.pos+r.bulk+1) + room
+		if r.left > 0 {
+			size = min(size, whole)
+		}
+		grown := bigcopy.Append(r.Spare.take(size, whole), pending)
+		r.Spare.put(r.own)
+		r.own = grown
+	}
+	r.buf = r.own
 }
 
 // Filled adds the first n bytes of Space to the unfinished ones.

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -201,7 +202,70 @@ func TestReaderSpaceAhead(t *testing.T) {
 		if len(space) < 4096 {
 			t.Fatalf("room for %d bytes", len(space))
 		}
-		r.Filled(len(space))
+		r.Filled(min(len(space), 64<<10))
+	}
+}
+
+// receive reads in as a connection does, and returns how many bytes the reader has moved, and its largest buffer. After each read
+// it takes as many commands as takes returns.
+func receive(t *testing.T, in []byte, takes func(pending int) int) (moved, largest int) {
+	r := &Reader{MaxBulk: DefaultMaxBulk}
+	for len(in) > 0 {
+		before := r.Rest()
+		space := r.Space(4096)
+		if len(before) > 0 && &before[0] != &r.Rest()[0] {
+			moved += len(before)
+		}
+		n := copy(space[:4096], in)
+		r.Filled(n)
+		in = in[n:]
+		used, free := r.Buffered()
+		largest = max(largest, used+free)
+		for range takes(r.Pending()) {
+			if _, err := r.Next(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return moved, largest
+}
+
+// commandOf returns a command with arguments of these sizes.
+func commandOf(sizes ...int) []byte {
+	b := fmt.Appendf(nil, "*%d\r\n", len(sizes))
+	for _, size := range sizes {
+		b = fmt.Appendf(b, "$%d\r\n%s\r\n", size, make([]byte, size))
+	}
+	return b
+}
+
+func TestReaderMovesEachByteAFewTimes(t *testing.T) {
+	check := func(name string, in []byte, takes func(pending int) int) {
+		if moved, _ := receive(t, in, takes); moved > 4*len(in) {
+			t.Errorf("%s: %d bytes moved for %d received, want at most 4 times as many", name, moved, len(in))
+		}
+	}
+	for _, size := range []int{0, 260, 1200, 70_000} {
+		in := commandOf(slices.Repeat([]int{size}, 4<<20/(size+6))...)
+		check(fmt.Sprintf("arguments of %d bytes", size), in, func(int) int { return 1 })
+	}
+	pipeline := bytes.Repeat(commandOf(4096-len("*1\r\n$4096\r\n\r\n")), 1024)
+	first := true
+	check("parsing stops inside an argument", append(commandOf(5000), pipeline...), func(int) (n int) {
+		if first {
+			n, first = 1, false
+		}
+		return n
+	})
+	check("a backlog that nearly fills the buffer", pipeline, func(pending int) int { return pending / (1<<20 - 4096) })
+}
+
+func TestHugeArgumentGetsNoMoreThanItsSize(t *testing.T) {
+	const size = 4<<20 + 100_000
+	for _, sizes := range [][]int{{4, size}, {3, 1, size, 2, 2}} {
+		if _, largest := receive(t, commandOf(sizes...), func(int) int { return 1 }); largest > size+keepBuffer {
+			t.Errorf("arguments of %v bytes got a buffer of %d", sizes, largest)
+		}
 	}
 }
 
