@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/slots"
@@ -55,76 +56,133 @@ func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
 	return ks.writeRecords(w, owned)
 }
 
-// RowScanner calls f for the rows from <= row < to of one snapshot of a store, in order. f may call the scanner again.
+// RowScanner calls f for the rows from <= row < to of one snapshot of a store, in order. f may call the scanner again, for rows
+// with another first byte. The ranges of each first byte should ascend: a step back may pass the same deleted rows again.
 type RowScanner func(from, to []byte, f func(key, value []byte) error) error
 
-// convertBytes is how many bytes of rows RowsToRDB decodes before it writes them out.
-const convertBytes = 1 << 20
+const (
+	convertBytes = 1 << 20  // of rows that RowsToRDB decodes before it writes them out
+	sortBytes    = 16 << 20 // of headers of big values that it collects before it reads their elements
+)
 
 // RowsToRDB writes the keys in a store's rows to w. It needs no live keyspace, so any goroutine may call it. It holds
-// convertBytes and one value in memory.
+// convertBytes, sortBytes and one value in memory.
 func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleCodecs) error {
-	var swap []byte
-	err := scan(swapRow, prefixEnd(nil, swapRow), func(_, value []byte) error {
-		swap = bytes.Clone(value)
+	c := rowConverter{w: w, scan: scan, databases: databases, codecs: codecs, own: Ownership{Slots: slots.All()}}
+	err := scan([]byte(ownershipRow), prefixEnd(nil, []byte(ownershipRow)), func(_, value []byte) error {
+		return json.Unmarshal(value, &c.own)
+	})
+	if err != nil {
+		return err
+	}
+	err = scan(swapRow, prefixEnd(nil, swapRow), func(_, value []byte) error {
+		c.swap = bytes.Clone(value)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	own := Ownership{Slots: slots.All()}
-	err = scan([]byte(ownershipRow), prefixEnd(nil, []byte(ownershipRow)), func(_, value []byte) error {
-		return json.Unmarshal(value, &own)
-	})
-	if err != nil {
+	if err := c.newLoader(); err != nil {
 		return err
 	}
-	var l *Loader // of the keys that are decoded and not yet written
-	size := 0
-	load := func(key, value []byte) error {
-		size += len(key) + len(value)
-		return l.Load(key, value)
+	if err := scan([]byte{rowHeader}, []byte{rowHeader + 1}, c.header); err != nil {
+		return err
 	}
-	flush := func() error {
-		if l != nil {
-			if err := l.Finish(); err != nil {
-				return err
-			}
-			if err := l.ks.writeRDB(w, &own.Slots); err != nil {
-				return err
-			}
-		}
-		l, size = New(Options{Databases: databases, Random: func() uint64 { return 0 }}).NewLoader(), 0
-		l.ks.Codecs = codecs
-		if swap == nil {
-			return nil
-		}
-		return l.ks.applySwap(swap)
+	if err := c.loadBig(); err != nil {
+		return err
 	}
-	err = scan([]byte{rowHeader}, []byte{rowHeader + 1}, func(key, value []byte) error {
-		// The slot in the row of a hidden record is not always the one with which it moves.
-		if len(key) >= 4 && key[1] != hiddenID && !own.Slots.Has(int(binary.BigEndian.Uint16(key[2:])%Slots)) {
-			return nil
-		}
-		if l == nil || size >= convertBytes {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-		if err := load(key, value); err != nil || !Kind(value[0]).big() {
+	return c.flush()
+}
+
+// A rowConverter is one run of RowsToRDB.
+type rowConverter struct {
+	w         *rdb.FileWriter
+	scan      RowScanner
+	databases int
+	codecs    ModuleCodecs
+	own       Ownership
+	swap      []byte // the value of swapRow, or nil
+
+	loader *Loader // of the keys that are decoded and not yet written
+	loaded int     // bytes of their rows
+
+	big      []bigHeader // whose elements are still to be read
+	bigBytes int
+}
+
+// A bigHeader is the header row of a big value, and the prefix of its element rows.
+type bigHeader struct{ key, value, prefix []byte }
+
+// header converts a key with an inline value, and collects one with a big value.
+func (c *rowConverter) header(key, value []byte) error {
+	// The slot in the row of a hidden record is not always the one with which it moves.
+	if len(key) >= 4 && key[1] != hiddenID && !c.own.Slots.Has(int(binary.BigEndian.Uint16(key[2:])%Slots)) {
+		return nil
+	}
+	if len(value) == 0 || !Kind(value[0]).big() {
+		return c.loadHeader(key, value)
+	}
+	h, err := c.loader.ks.parseHeader(key, value)
+	if err != nil {
+		return rowError(key, err)
+	}
+	c.big = append(c.big, bigHeader{bytes.Clone(key), bytes.Clone(value), h.home.rowPrefix(nil, h.id)})
+	const overhead = 100 // of a bigHeader and its prefix
+	if c.bigBytes += len(key) + len(value) + overhead; c.bigBytes < sortBytes {
+		return nil
+	}
+	return c.loadBig()
+}
+
+// loadBig converts the collected values in the order of their element rows, which is not that of their keys.
+func (c *rowConverter) loadBig() error {
+	slices.SortFunc(c.big, func(a, b bigHeader) int { return bytes.Compare(a.prefix, b.prefix) })
+	for _, h := range c.big {
+		if err := c.loadHeader(h.key, h.value); err != nil {
 			return err
 		}
-		h, _ := l.ks.parseHeader(key, value) // load has accepted it
-		prefix := h.home.rowPrefix(nil, h.id)
-		for _, prefix[0] = range []byte{rowChunk, rowElement} {
-			if err := scan(prefix, prefixEnd(nil, prefix), load); err != nil {
+		for _, h.prefix[0] = range []byte{rowChunk, rowElement} {
+			if err := c.scan(h.prefix, prefixEnd(nil, h.prefix), c.load); err != nil {
 				return err
 			}
 		}
+	}
+	c.big, c.bigBytes = nil, 0
+	return nil
+}
+
+// loadHeader begins another key. It first writes the earlier ones if they fill convertBytes.
+func (c *rowConverter) loadHeader(key, value []byte) error {
+	if c.loaded >= convertBytes {
+		if err := c.flush(); err != nil {
+			return err
+		}
+		if err := c.newLoader(); err != nil {
+			return err
+		}
+	}
+	return c.load(key, value)
+}
+
+func (c *rowConverter) load(key, value []byte) error {
+	c.loaded += len(key) + len(value)
+	return c.loader.Load(key, value)
+}
+
+func (c *rowConverter) newLoader() error {
+	ks := New(Options{Databases: c.databases, Random: func() uint64 { return 0 }})
+	ks.Codecs = c.codecs
+	c.loader, c.loaded = ks.NewLoader(), 0
+	if c.swap == nil {
 		return nil
-	})
-	if err != nil {
+	}
+	return ks.applySwap(c.swap)
+}
+
+// flush writes the keys of the loader, which ends it.
+func (c *rowConverter) flush() error {
+	if err := c.loader.Finish(); err != nil {
 		return err
 	}
-	return flush()
+	return c.loader.ks.writeRDB(c.w, &c.own.Slots)
 }

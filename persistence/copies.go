@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -216,7 +215,7 @@ func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
 	return t.readSnapshot(rows, read)
 }
 
-// ReadAt is ReadApplied for many small ranges, each with both bounds. It also gives the index of the newest entry that the snapshot has.
+// ReadAt is ReadApplied, but it also gives the index of the newest entry that the snapshot has.
 func (t *Tables) ReadAt(read func(index uint64, scan engine.RowScanner) error) error {
 	rows, err := t.appliedSnapshot()
 	if err != nil {
@@ -252,15 +251,7 @@ func (t *Tables) snapshot() pebble.Reader {
 // readSnapshot calls read with a scanner of rows, and closes them.
 func (t *Tables) readSnapshot(rows pebble.Reader, read func(engine.RowScanner) error) error {
 	defer rows.Close()
-	l := load{t: t, rows: rows}
-	return read(func(from, to []byte, f func(key, value []byte) error) error {
-		var failed error // of f: eachRow would report it as corruption
-		err := l.eachRow(engine.Section{From: from, To: to}, func(key, value []byte) error {
-			if failed = f(key, value); failed != nil {
-				return errQuit
-			}
-			return nil
-		})
-		return cmp.Or(failed, err)
-	})
+	s := t.newSeeker(rows)
+	defer s.close()
+	return read(s.scan)
 }

@@ -40,7 +40,7 @@ func (s *seeker) close() {
 // cursorFor returns the cursor for a range that ends at to. The kind of a row is its first byte.
 func (s *seeker) cursorFor(to []byte) (*cursor, error) {
 	end := byte(pieceRow)
-	if len(to) > 0 && to[0] < end {
+	if to[0] < end {
 		end = to[0] + 1
 	}
 	if s.cursors[end] == nil {
@@ -53,8 +53,11 @@ func (s *seeker) cursorFor(to []byte) (*cursor, error) {
 	return s.cursors[end], nil
 }
 
-// scan is an engine.RowScanner. f must not call it.
+// scan is an engine.RowScanner. A range without to ends with the last row.
 func (s *seeker) scan(from, to []byte, f func(key, value []byte) error) error {
+	if len(to) == 0 {
+		to = []byte{pieceRow}
+	}
 	c, err := s.cursorFor(to)
 	if err != nil {
 		return err

@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 )
 
 // A deposedLeader is a keyspace whose committed turns are in real tables.
@@ -190,6 +194,81 @@ func TestRepairWorkIsLinear(t *testing.T) {
 			// Range deletions are not among those points, but passing them again reads their blocks again.
 			if size := l.tables.db.Metrics().Total().TablesSize; int64(stats.BlockBytes) > 4*size {
 				t.Errorf("the repair has read %d bytes of blocks, want at most 4 times the %d of all tables", stats.BlockBytes, size)
+			}
+		})
+	}
+}
+
+// countedReads counts the bytes that are read from the files that it opens.
+type countedReads struct {
+	vfs.FS
+	bytes atomic.Int64
+}
+
+type countedFile struct {
+	vfs.File
+	fs *countedReads
+}
+
+func (fs *countedReads) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return countedFile{f, fs}, nil
+}
+
+func (f countedFile) ReadAt(p []byte, off int64) (int, error) {
+	f.fs.bytes.Add(int64(len(p)))
+	return f.File.ReadAt(p, off)
+}
+
+// Saves, full syncs and exports convert the rows to RDB. They must not pass the same tombstones, or read the same blocks, for each key.
+func TestConversionWorkIsLinear(t *testing.T) {
+	const n = 1000
+	for name, tag := range map[string]string{"many slots": "", "one slot": "{a}"} {
+		t.Run(name, func(t *testing.T) {
+			fs := &countedReads{FS: vfs.NewMem()}
+			l := newDeposedLeader(t, fs, "d")
+			each := func(prefix string, f func(key []byte)) {
+				l.commit(func() {
+					for i := range n {
+						f(numbered(tag+prefix, n-i)) // IDs rise as names fall
+					}
+				})
+			}
+			create := func(key []byte) {
+				h, _ := l.db.HashForUpdate(key)
+				h.Set([]byte("field"), make([]byte, 5000))
+			}
+			each("live", create)
+			each("deleted", create)
+			each("deleted", func(key []byte) { l.db.Delete(key) })
+
+			file, err := os.Create(filepath.Join(t.TempDir(), "dump.rdb"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer file.Close()
+			fs.bytes.Store(0)
+			rows, stepsBack, reached := 0, 0, map[byte]string{}
+			err = l.tables.ReadApplied(func(scan engine.RowScanner) error {
+				return engine.RowsToRDB(rdb.NewFileWriter(file), func(from, to []byte, f func(key, value []byte) error) error {
+					if string(from) < reached[from[0]] {
+						stepsBack++
+					}
+					reached[from[0]] = string(to)
+					return scan(from, to, func(key, value []byte) error { rows++; return f(key, value) })
+				}, l.ks.Databases(), nil)
+			})
+			if err != nil || rows < 2*n {
+				t.Fatalf("converted %d rows, want at least %d: %v", rows, 2*n, err)
+			}
+			if stepsBack > 0 {
+				t.Errorf("the conversion has stepped back %d times, and each step may pass all tombstones again", stepsBack)
+			}
+			if read, size := fs.bytes.Load(), l.tables.db.Metrics().Total().TablesSize; read > 10*size {
+				t.Errorf("the conversion has read %d bytes, want at most 10 times the %d of all tables", read, size)
 			}
 		})
 	}
