@@ -177,6 +177,7 @@ func (s *Set) Filter(others []Set, in bool, f func(m []byte) bool) {
 				if others[i].Has(m) != in {
 					return true
 				}
+				s.db.ks.YieldPoint(0)
 			}
 			return f(m)
 		})

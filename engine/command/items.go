@@ -105,19 +105,27 @@ func (s *items) find(m []byte) (it *item, added bool) {
 	if 2*s.len() >= len(s.slots) {
 		s.reserve(s.len() + 1)
 	}
-	const number = 1<<32 - 1
-	hash, mask := maphash.Bytes(s.seed, m)&^number, uint64(len(s.slots)-1)
-	at := hash >> 32 & mask
-	for ; s.slots[at] != 0; at = (at + 1) & mask {
-		if slot := s.slots[at]; slot&^number == hash {
-			if it = s.list.At(int(slot&number) - 1); bytes.Equal(it.member, m) {
-				return it, false
-			}
-		}
+	it, at, hash := s.lookup(m)
+	if it != nil {
+		return it, false
 	}
 	s.add(m, 0)
 	s.slots[at] = hash | uint64(s.len())
 	return s.list.At(s.len() - 1), true
+}
+
+// lookup returns the item of m, or else nil with the free slot for it and its hash. The index must have slots.
+func (s *items) lookup(m []byte) (it *item, at, hash uint64) {
+	const number = 1<<32 - 1
+	hash, mask := maphash.Bytes(s.seed, m)&^number, uint64(len(s.slots)-1)
+	for at = hash >> 32 & mask; s.slots[at] != 0; at = (at + 1) & mask {
+		if slot := s.slots[at]; slot&^number == hash {
+			if it = s.list.At(int(slot&number) - 1); bytes.Equal(it.member, m) {
+				return it, at, hash
+			}
+		}
+	}
+	return nil, at, hash
 }
 
 // reserve makes room in the index for n items.
@@ -170,3 +178,30 @@ func (s *items) sortByScore() { s.sort(0, s.len(), false, s.scoreOrder, s.text) 
 
 func (s *items) scoreOrder(i int) uint64 { return order.OfFloat(s.list.At(i).score) }
 func (s *items) text(i int) []byte       { return s.list.At(i).member }
+
+// A memberSet is a set of byte strings that takes no memory while it is empty.
+type memberSet struct{ members *items }
+
+// add adds a copy of m. It returns true, for use in walks.
+func (s *memberSet) add(c *Ctx, m []byte) bool {
+	if s.members == nil {
+		s.members = c.items()
+	}
+	s.members.find(m)
+	return true
+}
+
+func (s *memberSet) has(m []byte) bool {
+	if s.members == nil {
+		return false
+	}
+	it, _, _ := s.members.lookup(m)
+	return it != nil
+}
+
+// release ends the use of s.
+func (s *memberSet) release(c *Ctx) {
+	if s.members != nil {
+		c.release(s.members)
+	}
+}

@@ -88,12 +88,28 @@ func union(sets []engine.Set, out *items) {
 }
 
 // combine calls f for every member of the intersection or difference, until f returns false. It may reorder the sets.
-func combine(sets []engine.Set, op setOp, f func(m []byte) bool) {
+func combine(c *Ctx, sets []engine.Set, op setOp, f func(m []byte) bool) {
 	if op == setInter {
 		slices.SortStableFunc(sets, func(a, b engine.Set) int { return a.Len() - b.Len() })
+		sets[0].Filter(sets[1:], true, f)
+		return
 	}
-	sets[0].Filter(sets[1:], op == setInter, f)
+	first, large := &sets[0], sets[1:1]
+	var small memberSet
+	defer small.release(c)
+	for i := 1; i < len(sets); i++ {
+		if worthMerging(sets[i].Len(), first.Len(), len(sets)) {
+			sets[i].Each(func(m []byte) bool { return small.add(c, m) })
+		} else {
+			large = append(large, sets[i])
+		}
+	}
+	first.Filter(large, false, func(m []byte) bool { return small.has(m) || f(m) })
 }
+
+// worthMerging reports whether a difference of so many operands copies one of this size into an index of all the small ones. Every
+// member of the first operand costs one lookup in that index, and one in each other operand. Those are large, so the work is linear.
+func worthMerging(size, first, operands int) bool { return operands > 3 && size < first/4 }
 
 func combineReply(c *Ctx, op setOp) error {
 	sets, err := openSets(c, c.Args[1:])
@@ -112,7 +128,7 @@ func combineReply(c *Ctx, op setOp) error {
 		return nil
 	}
 	mark, n := c.Reply.DeferSet(), 0
-	combine(sets, op, func(m []byte) bool { c.Reply.Bulk(m); n++; return true })
+	combine(c, sets, op, func(m []byte) bool { c.Reply.Bulk(m); n++; return true })
 	c.Reply.EndSet(mark, n)
 	return nil
 }
@@ -127,7 +143,7 @@ func combineStore(c *Ctx, op setOp) error {
 	if op == setUnion {
 		union(sets, members)
 	} else {
-		combine(sets, op, func(m []byte) bool { return members.add(m, 0) })
+		combine(c, sets, op, func(m []byte) bool { return members.add(m, 0) })
 	}
 	key := c.Args[1]
 	if members.len() == 0 {
@@ -177,7 +193,7 @@ func combineCount(c *Ctx, op setOp) error {
 	if op == setUnion {
 		count = countUnion(c, sets, limit)
 	} else {
-		combine(sets, op, func([]byte) bool { count++; return count < limit })
+		combine(c, sets, op, func([]byte) bool { count++; return count < limit })
 	}
 	c.Reply.Int(count)
 	return nil

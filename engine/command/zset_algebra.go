@@ -218,14 +218,14 @@ func weighted(w, s float64) float64 {
 }
 
 // compute adds the result to out, in no order.
-func (a *algebraArgs) compute(op setOp, out *items) {
+func (a *algebraArgs) compute(c *Ctx, op setOp, out *items) {
 	switch op {
 	case setUnion:
 		a.union(out)
 	case setInter:
 		a.inter(0, out.add)
 	case setDiff:
-		a.diff(out)
+		a.diff(c, out)
 	}
 }
 
@@ -275,14 +275,26 @@ func (a *algebraArgs) inter(limit int64, f func(m []byte, s float64) bool) {
 	})
 }
 
-func (a *algebraArgs) diff(out *items) {
-	a.sources[0].each(func(m []byte, s float64) bool {
-		for i := range a.sources[1:] {
-			if _, ok := a.sources[i+1].score(m); ok {
+// diff adds the members that only the first source has. It overwrites the list of the other sources.
+func (a *algebraArgs) diff(c *Ctx, out *items) {
+	first, large := &a.sources[0], a.sources[1:1]
+	var small memberSet
+	defer small.release(c)
+	for i := 1; i < len(a.sources); i++ {
+		if src := &a.sources[i]; worthMerging(src.len(), first.len(), len(a.sources)) {
+			src.each(func(m []byte, _ float64) bool { return small.add(c, m) })
+		} else {
+			large = append(large, *src)
+		}
+	}
+	first.each(func(m []byte, s float64) bool {
+		for i := range large {
+			if _, ok := large[i].score(m); ok {
 				return true
 			}
+			c.KS.YieldPoint(0)
 		}
-		return out.add(m, s)
+		return small.has(m) || out.add(m, s)
 	})
 }
 
@@ -293,7 +305,7 @@ func algebra(c *Ctx, op setOp) error {
 	}
 	out := c.items()
 	defer c.release(out)
-	a.compute(op, out)
+	a.compute(c, op, out)
 	out.sortByScore()
 	w := pairWriter{c: c, scores: a.scores}
 	w.begin(out.len())
@@ -310,7 +322,7 @@ func algebraStore(c *Ctx, op setOp) error {
 	}
 	out := c.items()
 	defer c.release(out)
-	a.compute(op, out)
+	a.compute(c, op, out)
 	storeScored(c, c.Args[1], out, c.Spec.Name, 1)
 	c.Reply.Int(int64(out.len()))
 	return nil
