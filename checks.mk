@@ -64,7 +64,9 @@ monkey: ## [checks/robustness] clients with random permissions send random comma
 	$(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 30 -seed $(seed)
 monkey-race: ## [checks/robustness] the same for 10 minutes against a server with the race detector
 	CGO_ENABLED=1 $(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 10 -seed $(seed) -race
-.PHONY: mutations models
+.PHONY: mutations models scaling
+scaling: ## [checks/robustness] the scaling sweep with every case on every route
+	$(GO) test -count=1 -v -timeout 120m -run TestScaling ./tests/sweep -args -every-route
 mutations: ## [checks/robustness] plant bugs in the code behind the guarantees: a test must notice each one
 	$(GO) test -count=1 -v -timeout 0 ./tests/mutations -args -mutate
 models: ## [checks/robustness] random bulk changes, commands on followers, function owners and payloads: SEEDS=100

@@ -58,6 +58,7 @@ jobs:
           - { check: monkey, minutes: 75 }
           - { check: monkey-race, minutes: 75 }
           - { check: mutations, minutes: 135 }
+          - { check: scaling, minutes: 135 }
           - { check: partitions, minutes: 90 }
           - { check: patterns, minutes: 90 }
           - { check: patterns-models, minutes: 75 }

@@ -37,21 +37,23 @@ import (
 )
 
 // Main runs the command line in os.Args and exits.
-func Main() {
+func Main() { os.Exit(Run()) }
+
+// Run runs the command line in os.Args, and returns the exit code.
+func Run() int {
 	runtime.MemProfileRate = 0 // its tables cost memory; http-pprof turns it on
 	os.Args = hideSecrets(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	if len(os.Args) == 3 && os.Args[1] == supervise.Command && os.Args[2] != cli.CompletionFlag {
-		os.Exit(serveShard(ctx))
+		return serveShard(ctx)
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(),
 		Local: local, LocalConsole: localConsole, InspectModules: server.InspectModules,
 		Commands: server.Commands, Codecs: server.Codecs, Recover: recoverNode,
 		RecoverShards: recoverShards, CheckShards: checkShards, ReadConfig: readConfig}
-	code := app.Run(ctx, os.Args)
-	stop()
-	os.Exit(code)
+	return app.Run(ctx, os.Args)
 }
 
 // local starts a server in this process that keeps its data in memory, for the tools of those who write functions.

@@ -26,6 +26,7 @@ type size struct {
 	keys, elements        int // collections, and the elements of each
 	strings               int // keys of the other types
 	element, text, bitmap int // bytes
+	padding               int // bytes that lengthen the names of keys and members
 }
 
 func sizes() []size {
@@ -40,7 +41,9 @@ func sizes() []size {
 type row struct {
 	name     string
 	size     size
+	setup    [][]string // runs after the fixtures are filled
 	commands [][]string
+	scaling  scalingOptions
 }
 
 const ownSize = "own"
@@ -53,32 +56,6 @@ func (r row) mayWrite() bool {
 	return slices.ContainsFunc(r.commands, func(words []string) bool {
 		return commands().Lookup([]byte(words[0])).Flags&command.ReadOnly == 0
 	})
-}
-
-// parseCases returns the rows, and the commands that are excused.
-func parseCases(t *testing.T, text string) (rows []row, skipped []string) {
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		head, body, ok := strings.Cut(line, ": ")
-		if !ok {
-			t.Fatalf("no command or reason in %q", line)
-		}
-		words := strings.Fields(head)
-		if words[0] == "skip" {
-			skipped = append(skipped, words[1:]...)
-			continue
-		}
-		r := row{name: words[0]}
-		for c := range strings.SplitSeq(body, ";") {
-			r.commands = append(r.commands, strings.Fields(c))
-		}
-		for _, r.size = range sizesOf(t, words[1:]) {
-			rows = append(rows, r)
-		}
-	}
-	return rows, skipped
 }
 
 func sizesOf(t *testing.T, options []string) (list []size) {

@@ -13,6 +13,8 @@ package sweep
 //	$lon, $lat           a random position
 //	$dump:FIXTURE        the payload of a key
 //	$script:NAME         the SHA1 of a script; $source:NAME is its text
+//	$vector              a random vector of four FP32 numbers
+//	$reply               the last string or number in the replies to the case's setup
 
 import (
 	"crypto/sha1"
@@ -57,6 +59,7 @@ type generator struct {
 	fixtures []string
 	keys     int
 	payloads []string // by key, for $dump
+	reply    string   // for $reply
 	calls    []int    // by key
 	compiled map[string]func() string
 
@@ -65,7 +68,7 @@ type generator struct {
 
 func newGenerator(r row) *generator {
 	g := &generator{size: r.size, rng: rand.New(rand.NewPCG(2, 2)), keys: r.size.strings, compiled: map[string]func() string{}}
-	for _, w := range slices.Concat(r.commands...) {
+	for _, w := range r.words() {
 		name := fixtureOf(w)
 		if name != "" && !slices.Contains(g.fixtures, name) {
 			g.fixtures = append(g.fixtures, name)
@@ -78,9 +81,14 @@ func newGenerator(r row) *generator {
 	return g
 }
 
+// isPlaceholder is false for a JSON path.
+func isPlaceholder(word string) bool {
+	return len(word) > 1 && word[0] == '$' && 'a' <= word[1] && word[1] <= 'z'
+}
+
 func fixtureOf(word string) string {
-	name := strings.TrimRight(strings.TrimPrefix(word[1:], "dump:"), "23")
-	if word[0] == '$' && (slices.Contains(stringFixtures, name) || slices.Contains(collectionFixtures, name)) {
+	name := strings.TrimRight(strings.TrimPrefix(strings.TrimPrefix(word, "$"), "dump:"), "23")
+	if isPlaceholder(word) && (slices.Contains(stringFixtures, name) || slices.Contains(collectionFixtures, name)) {
 		return name
 	}
 	return ""
@@ -97,7 +105,11 @@ func (g *generator) memberNumber(key, i int) int {
 }
 
 func (g *generator) member(key, i int) string {
-	return "member:" + strconv.Itoa(g.memberNumber(key, i))
+	return g.name("member", g.memberNumber(key, i))
+}
+
+func (g *generator) name(prefix string, number int) string {
+	return prefix + ":" + strconv.Itoa(number) + noise()[:g.size.padding]
 }
 
 func (g *generator) degrees(from float64) string {
@@ -106,7 +118,7 @@ func (g *generator) degrees(from float64) string {
 
 // fill calls send with the commands that create one key of a fixture.
 func (g *generator) fill(fixture string, k int, send func(words ...string)) {
-	key, n := fixture+":"+strconv.Itoa(k), g.size.elements
+	key, n := g.name(fixture, k), g.size.elements
 	each := func(element func(i int) []string, words ...string) {
 		for i := range n {
 			words = append(words, element(i)...)
@@ -169,7 +181,7 @@ func (g *generator) nextCall() {
 func (g *generator) words(template []string) []string {
 	words := slices.Clone(template)
 	for i, w := range words {
-		if w[0] == '$' {
+		if isPlaceholder(w) {
 			if g.compiled[w] == nil {
 				g.compiled[w] = g.compile(w)
 			}
@@ -183,12 +195,12 @@ func (g *generator) compile(word string) func() string {
 	kind, name, _ := strings.Cut(word, ":")
 	if fixture := fixtureOf(word); fixture != "" && kind != "$dump" {
 		next := strings.IndexByte("23", word[len(word)-1]) + 1
-		return func() string { return fixture + ":" + strconv.Itoa((g.key+next)%g.keys) }
+		return func() string { return g.name(fixture, (g.key+next)%g.keys) }
 	}
 	number := func(f func() int) func() string { return func() string { return strconv.Itoa(f()) } }
 	sha := fmt.Sprintf("%x", sha1.Sum([]byte(scripts[name])))
 	f := map[string]func() string{
-		"$dst":      func() string { return "dst:" + strconv.Itoa(g.dst) },
+		"$dst":      func() string { return g.name("dst", g.dst) },
 		"$m":        func() string { return g.member(g.key, g.index) },
 		"$m2":       func() string { return g.member(g.key, g.index+g.size.elements/2) },
 		"$k":        number(func() int { return g.memberNumber(g.key, g.index) }),
@@ -207,10 +219,12 @@ func (g *generator) compile(word string) func() string {
 		"$lat":      func() string { return g.degrees(45) },
 		"$dump":     func() string { return g.payloads[g.key] },
 		"$script":   func() string { return sha },
+		"$vector":   func() string { return g.value(3) + "?" + g.value(3) + "?" + g.value(3) + "?" + g.value(3) + "?" },
+		"$reply":    func() string { return g.reply },
 		"$source":   func() string { return scripts[name] },
 	}[kind]
 	if f == nil {
-		panic("cases.txt: unknown word " + word)
+		panic("a case has the unknown word " + word)
 	}
 	return f
 }
