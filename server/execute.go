@@ -113,7 +113,7 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	} else {
 		s.converse(c, x, from)
 	}
-	s.running.client = outer
+	s.running.client, x.Args = outer, nil
 	c.flags &^= isMuted
 	if c.peer.merging.parts != nil && !c.wait.postponed() {
 		c.peer.merging.parts = nil

@@ -82,8 +82,7 @@ func (r *Reader) Keep() {
 	if n == 0 {
 		r.buf, r.base, r.pos = nil, 0, 0
 		if cap(r.own) > keepBuffer {
-			r.Spare.put(r.own)
-			r.own = nil
+			r.replaceBuffer(nil)
 		}
 		return
 	}
@@ -91,6 +90,13 @@ func (r *Reader) Keep() {
 		r.own = append(r.own[:0], r.buf[r.base:]...)
 		r.buf, r.pos, r.base = r.own, r.pos-r.base, 0
 	}
+}
+
+// replaceBuffer leaves the reader's buffer to others. The arguments of earlier commands would keep it alive.
+func (r *Reader) replaceBuffer(b []byte) {
+	r.Spare.put(r.own)
+	r.own = b
+	clear(r.args[:cap(r.args)])
 }
 
 func (r *Reader) lent() bool {
@@ -127,9 +133,7 @@ func (r *Reader) makeRoom(n int) {
 		if r.left > 0 {
 			size = min(size, whole)
 		}
-		grown := bigcopy.Append(r.Spare.take(size, whole), pending)
-		r.Spare.put(r.own)
-		r.own = grown
+		r.replaceBuffer(bigcopy.Append(r.Spare.take(size, whole), pending))
 	}
 	r.buf = r.own
 }
@@ -146,8 +150,8 @@ func (r *Reader) Buffered() (used, free int) { return len(r.buf), max(0, cap(r.o
 
 // End leaves the memory to other readers. The connection has gone.
 func (r *Reader) End() {
-	r.Spare.put(r.own)
-	r.buf, r.own, r.index = nil, nil, nil
+	r.replaceBuffer(nil)
+	r.buf, r.index = nil, nil
 }
 
 // Release gives the memory of an idle reader back.
