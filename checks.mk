@@ -123,7 +123,8 @@ lua-poisoned: ## [checks/scripting] the tests that run Lua, with a run's memory 
 	  ./tests/triggers ./tests/documents ./tests/rollback ./tests/beside
 .PHONY: library-graphs
 library-graphs: ## [checks/scripting] random libraries that share Lua state, with the reuse of memory on, off and poisoned: SEEDS=5000
-	$(GO) test -count=1 -timeout 60m -run TestLibraryGraphs ./scripting -args -seeds $(or $(SEEDS),5000) -seed $(seed)
+	$(GO) test -count=1 -timeout 60m -run 'TestLibraryGraphs|TestWatchAgrees|TestWeakStateKeeps' ./scripting ./scripting/lua \
+	  -args -seeds $(or $(SEEDS),5000) -seed $(seed)
 lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable

@@ -166,6 +166,8 @@ func (ld *loader) loadBundled(b *library, c *lua.Call) error {
 		own.prepared = nil
 	}
 	b.proto, b.keeps, b.constants, b.exports = lib.proto, lib.keeps, lib.constants, lib.exports
+	lib.keeper.Exempt = true
+	ld.libs.keepers.Add(lib.keeper)
 	if b.parts == nil && lib.exports.IsTable() {
 		b.exports = ld.allOrNothing(lib.exports.Table())
 	}

@@ -35,7 +35,7 @@ type site struct {
 func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	u := &r.run
 	u.sink.next(form)
-	u.argv = u.argv[:0]
+	u.resetArgs()
 	if c.N() == 0 {
 		return r.fail(textNoArgs)
 	}
@@ -57,6 +57,9 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	}
 	return r.execute(c, spec, d)
 }
+
+// resetArgs empties argv for the next call. dropValues clears its elements.
+func (u *run) resetArgs() { u.mostArgs, u.argv = max(u.mostArgs, len(u.argv)), u.argv[:0] }
 
 // takeArgs sets argv to the text of the arguments. It returns false if one is neither a string nor a number.
 func (u *run) takeArgs(c *lua.Call) bool {
@@ -85,7 +88,7 @@ func (u *run) takeNumbers(c *lua.Call) bool {
 		case v.IsInt64():
 			text = strconv.AppendInt(text, v.Int64(), 10)
 		default:
-			u.argv = argv[:0]
+			u.resetArgs()
 			return false
 		}
 		argv[i] = text[from:len(text):len(text)]

@@ -97,7 +97,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 			cs.host.failed(err.Error())
 		}
 	}
-	u.callback = nil
+	u.callback, cb.args[2], cs.event = nil, nil, event{cs: cs}
 	env.Mark = env.Nanotime()
 	e.CPUTime = u.meter.Used(env.Mark)
 	u.meter.Stop()
@@ -122,7 +122,8 @@ func (l *libraries) mayUse(u *run, lib *library) error {
 // checkKey raises an error unless the running script may use a key as spec declares. It leaves the key in run.argv[1].
 func (cs *callbacks) checkKey(c *lua.Call, spec *command.Spec, name, key []byte) {
 	u := &cs.run
-	u.argv = append(u.argv[:0], name, key)
+	u.resetArgs()
+	u.argv = append(u.argv, name, key)
 	u.ctx.Spec, u.ctx.Args = spec, u.argv
 	if err := command.Check(&u.ctx); err != nil {
 		cs.throw(c, err.Error())

@@ -67,6 +67,10 @@ func (vm *interpreter) errorMessage(e *lua.Error) string {
 		return errStarved
 	case errors.Is(e.Stop, lua.ErrMemory):
 		return errMemory
+	case errors.Is(e.Stop, lua.ErrStateFull):
+		k := vm.state.Keepers()
+		largest := k.Largest()
+		return stateFullText(largest.Name, largest.Bytes(), k.Limit())
 	case e.Stop != nil:
 		return e.Stop.Error()
 	}

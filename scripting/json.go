@@ -69,7 +69,8 @@ func (f jsonFunction) call(r *Runtime, c *lua.Call) int {
 	}
 	u, received := &r.run, false
 	u.sink.next(redisForm)
-	u.argv = append(u.argv[:0], argv...)
+	u.resetArgs()
+	u.argv = append(u.argv, argv...)
 	d := r.stepping()
 	if d != nil {
 		d.logCall(u.argv)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/lua"
 )
 
 // libraries are all loaded libraries, their indexes and their versions.
@@ -20,7 +21,8 @@ type libraries struct {
 	neededBy  map[string]map[*library]bool // who requires a name, whether or not it is loaded
 	failed    map[*library]bool            // quarantined
 	modules   map[*library]bool
-	seq       int // of the newest library
+	seq       int          // of the newest library
+	keepers   *lua.Keepers // counts their Lua state
 
 	versions  map[string][]*version // by library, the current one last. A list is replaced, never modified
 	trimmable map[string]bool       // libraries that may have earlier versions
@@ -62,6 +64,7 @@ func (l *libraries) put(lib *library) {
 		lib.seq = l.seq
 	}
 	l.byName[lib.name] = lib
+	l.keepers.Add(lib.keeper)
 	if lib.module != nil {
 		l.modules[lib] = true
 	}
@@ -93,6 +96,8 @@ func (l *libraries) remove(name string) {
 	}
 	remember(l.journal.libraries, name, lib)
 	delete(l.byName, name)
+	l.keepers.Remove(lib.keeper)
+	lib.watch.Release()
 	delete(l.failed, lib)
 	delete(l.modules, lib)
 	l.trimmable[name] = true

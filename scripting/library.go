@@ -178,6 +178,9 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode(), ld.compileKeyChecks(lib)); err != nil {
 		return lib, err
 	}
+	if limits.source != anySource && !ld.libs.keepers.Admits(lib.keeper) {
+		return lib, command.Error(stateFullText(lib.name, lib.keeper.Bytes(), ld.libs.keepers.Limit()))
+	}
 	if len(lib.functions)+len(lib.commands)+len(lib.callbacks) == 0 && lib.exports.IsNil() && lib.module == nil {
 		return lib, command.Error("ERR No functions registered")
 	}

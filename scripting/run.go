@@ -27,6 +27,7 @@ type run struct {
 	ctx      command.Ctx    // for the commands that redis.call runs
 	sink     sink
 	argv     [][]byte
+	mostArgs int    // the elements of argv that the run has used
 	text     []byte // of the numbers in argv
 	killed   bool
 	started  int64 // ns; moves forward by the time of each suspension
@@ -235,7 +236,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	}
 	var reply error
 	if err != nil {
-		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) // Redis would have run the script to its end
+		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) || errors.Is(err.Stop, lua.ErrStateFull) // Redis would have run the script to its end
 		u.undo = u.undo || !err.Deliberate && r.undoesAccidents()
 		u.output.withdraw(r)
 		message := r.errorMessage(err)
@@ -261,14 +262,34 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.errors.add(err)
 		u.returned = ""
 	}
-	u.tape, u.owned, u.raised = nil, nil, nil
-	u.used.reset()
+	u.dropValues()
 	if u.saved {
 		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)
 	}
 	u.active, u.caller, u.ctx.Client = false, nil, nil // the next run must not have this client's rights
 	return reply
+}
+
+// maxKeptArgs is how many arguments of a redis.call the next run finds room for.
+const maxKeptArgs = 1024
+
+// dropValues keeps a finished run from pinning its arguments, replies and other values.
+func (u *run) dropValues() {
+	u.resetArgs()
+	if cap(u.argv) > maxKeptArgs {
+		u.argv, u.text = nil, nil
+	}
+	used := u.argv[:min(u.mostArgs, cap(u.argv))]
+	for i := 0; i < len(used); i++ { // clear, and so a range loop, costs more for a few pointers
+		used[i] = nil
+	}
+	if len(u.sink.open) > 0 { // the run was stopped in the middle of a reply
+		u.sink.open = nil
+	}
+	u.mostArgs, u.args, u.ctx.Args, u.native, u.sink.result = 0, nil, nil, nil, lua.Nil
+	u.tape, u.owned, u.raised, u.out, u.output = nil, nil, nil, nil, replyDraft{}
+	u.used.reset()
 }
 
 // Abort resets the runtime after a panic that may have gone through a script. The caller undoes the unit.

@@ -166,6 +166,8 @@ func New(o Options) *Runtime {
 		}
 	}
 	r.state.OnSharedWrite(r.sharedWrite)
+	r.state.SetUnmetered(r.unmetered)
+	r.libs.keepers = r.state.Keepers()
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)
 	vm := &r.interpreter

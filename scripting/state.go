@@ -30,6 +30,8 @@ type luaState struct {
 	changeable bool
 	guard      *lua.Guard // tells whether it has changed; nil unless keeps is set
 	constants  *lua.Guard // the same if only tables can change, and otherwise nil; a bundled library has this one alone
+
+	keeper *lua.Keeper // counts its memory; nil if it is quarantined
 }
 
 // constant reports whether all that the library's code can reach is still as it was loaded.
@@ -64,6 +66,7 @@ func (ld *loader) findState(libs *libraries, lib *library, own []lua.Value) {
 	if lib.keeps && lib.exports.IsTable() {
 		ld.watchExports(lib, roots)
 	}
+	lib.keeper = ld.state.NewKeeper(lib.name, own...)
 }
 
 // enterLibrary precedes the arguments of a run of a library's function, command or callback. It can raise engine.Conflict.
@@ -97,6 +100,7 @@ func (vm *interpreter) useState(lib *library) {
 	// A trigger that waited for every slow script would also hold up expiry and eviction. If it does write, sharedWrite makes it wait.
 	if vm.run.callback == nil || lib.changeable || vm.opt.KS.SuspendedUsesOutsideState() {
 		vm.runOnce()
+		vm.state.UseKept()
 	}
 	vm.state.KeepAlive() // a string that the library keeps would otherwise pin a whole block of reusable text
 	if lib.guard.Broken() {

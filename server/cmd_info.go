@@ -178,15 +178,16 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"total_system_memory", system, "total_system_memory_human", bytesize.Human(system),
 	)
 	in := s.scripts.Info()
-	// One VM runs both scripts and functions. Its memory is shown under EVAL.
+	// One VM runs both scripts and functions. The values of its last run are shown under EVAL.
+	vm := in.Memory + in.StateMemory
 	info.Fields(b,
 		"used_memory_lua", in.Memory, "used_memory_vm_eval", in.Memory,
 		"used_memory_lua_human", bytesize.Human(in.Memory), "used_memory_scripts_eval", in.ScriptBytes,
 		"number_of_cached_scripts", in.Scripts, "number_of_functions", in.Functions,
 		"number_of_libraries", in.Libraries, "number_of_library_versions", in.Versions,
 		"number_of_library_commands", in.Commands, "number_of_bundled_libraries", in.BundledLibraries,
-		"number_of_bundled_functions", in.BundledFunctions, "used_memory_vm_functions", 0, "used_memory_vm_total", in.Memory,
-		"used_memory_vm_total_human", bytesize.Human(in.Memory), "used_memory_functions", in.LibraryBytes,
+		"number_of_bundled_functions", in.BundledFunctions, "used_memory_vm_functions", in.StateMemory, "used_memory_vm_total", vm,
+		"used_memory_vm_total_human", bytesize.Human(vm), "used_memory_functions", in.LibraryBytes,
 		"used_memory_scripts", in.ScriptBytes+in.LibraryBytes,
 		"used_memory_scripts_human", bytesize.Human(in.ScriptBytes+in.LibraryBytes),
 		"lua_compile_status", in.Compiler.Status, "lua_compile_bytes", in.Compiler.Bytes, "lua_compile_traces", in.Compiler.Traces,

@@ -31,7 +31,6 @@ func constantFields() map[string]string {
 		"there is no active defragmentation": `active_defrag_running active_defrag_hits active_defrag_misses active_defrag_key_hits
 			active_defrag_key_misses total_active_defrag_time current_active_defrag_time`,
 		"the garbage collector frees values, so none is queued":              "lazyfree_pending_objects",
-		"one VM runs scripts and functions, and counts under EVAL":           "used_memory_vm_functions",
 		"all of used_memory counts towards maxmemory":                        "mem_not_counted_for_evict",
 		"no old data is served during a load":                                "async_loading",
 		"MIGRATE closes its connection":                                      "migrate_cached_sockets",

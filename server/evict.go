@@ -20,6 +20,7 @@ func (m *memoryUse) applyLimit() error {
 	m.ks.Access().LFU, m.ks.Access().LRM = m.policy.LFU(), m.policy.LRM()
 	m.ks.Evicting = m.config.MaxMemory != 0 && m.policy != engine.NoEviction
 	m.ks.ProtectPrefixes(strings.Fields(m.config.MaxMemoryProtect))
+	m.scripts.LimitState(int64(m.config.ScriptMaxMemory), int64(m.config.MaxMemory))
 	m.sizeStore()
 	return nil
 }
@@ -97,7 +98,7 @@ func (m *memoryUse) evictTo(limit int64) bool {
 		found = !m.lettersStopEviction() && m.ownUnit(func() {
 			var n int
 			batch := removalBatch(m.ks, evictBatch)
-			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory-m.live.Memory(), batch)
+			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.overhead(), batch)
 			found = n > 0 || m.ks.EvictMissed()
 			scarce = scarce || n < batch && m.ks.EvictMissed()
 		}) && found

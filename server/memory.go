@@ -45,10 +45,13 @@ type indexMemory interface {
 	Pending() search.Pending
 }
 
-// used returns the bytes that maxmemory limits: the data, the clients' buffers, live queries, and what an empty server
-// takes. They are counted, not measured. The process takes more: docs/operate/memory.md says what for.
-func (m *memoryUse) used() int64 {
-	return m.startup + m.ks.UsedMemory() + m.clients.memory + m.live.Memory()
+// used returns the bytes that maxmemory limits. They are counted, not measured. The process takes more: docs/operate/memory.md says
+// what for.
+func (m *memoryUse) used() int64 { return m.ks.UsedMemory() + m.overhead() }
+
+// overhead is used without the data: the clients' buffers, live queries, the Lua state of libraries, and what an empty server takes.
+func (m *memoryUse) overhead() int64 {
+	return m.startup + m.clients.memory + m.live.Memory() + m.scripts.StateMemory()
 }
 
 // fits implements command.Env.Fits. With an eviction policy, other keys make room afterwards.
@@ -133,10 +136,12 @@ func (m *memoryUse) shares() []command.MemoryShare {
 	if clients < 0 { // a percentage
 		clients = maxMemory / 100 * -clients
 	}
+	lua := m.scripts.Info()
 	list := []command.MemoryShare{
 		{Name: "data", Bytes: m.ks.UsedMemory(), Limit: maxMemory},
 		{Name: "clients", Bytes: m.clients.memory, Limit: clients},
-		{Name: "scripts", Bytes: int64(m.scripts.Info().Memory), Limit: int64(m.config.ScriptMaxMemory)},
+		{Name: "scripts", Bytes: lua.Memory, Limit: int64(m.config.ScriptMaxMemory)},
+		{Name: "libraries", Bytes: lua.StateMemory, Limit: lua.StateLimit},
 		{Name: "undo", Bytes: int64(m.ks.TurnMemory()), Limit: int64(m.config.ScriptMaxMemory)},
 		{Name: "garbage", Bytes: m.gc.Garbage(), Limit: m.gc.Headroom()},
 	}

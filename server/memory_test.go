@@ -40,7 +40,7 @@ func TestUsedMemoryKeepsItsLimit(t *testing.T) {
 	p.replies(c)
 	p.send(c, "MEMORY STATS")
 	stats := p.replies(c)
-	for _, share := range []string{"data", "clients", "scripts", "undo", "garbage"} {
+	for _, share := range []string{"data", "clients", "scripts", "libraries", "undo", "garbage"} {
 		if !strings.Contains(stats, "share."+share) {
 			t.Errorf("MEMORY STATS does not name %s", share)
 		}

@@ -48,6 +48,7 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, step: s.keyScan.step, deadline: func() int64 { return dueIf(s.keyScan.current != nil) }},
 		{in: ordinary, step: s.converter.step, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converter.due()) }},
 		s.repacker.phase(),
+		s.luaState.phase(),
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 		s.live.phase(),

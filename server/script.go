@@ -129,6 +129,7 @@ func (s *Server) applyScriptLimits() error {
 	l.MaxSource, l.DebugWait = c.ScriptMaxSource, 1000*int64(c.ScriptDebugTimeout)
 	l.Rollback, l.KeepAccidents = c.ScriptRollback == "yes", c.ScriptRollback == "no"
 	l.Concurrent, l.Versions = c.ScriptConcurrency, c.FunctionVersions
+	s.scripts.LimitState(l.MaxMemory, int64(c.MaxMemory))
 	s.scripts.SetErrorLog(c.ScriptErrorsMaxLen, c.ScriptErrorsRedact)
 	s.triggers.RedactErrors(c.ScriptErrorsRedact)
 	if s.opts.SlowRun != nil {

@@ -1,60 +1,97 @@
 package server
 
+// The memory that Lua and finished commands keep, as a client sees it.
+
 import (
 	"fmt"
-	"runtime/debug"
+	"strconv"
 	"strings"
 	"testing"
-	"testing/fstest"
 
-	"github.com/evald/evald/server/internal/gctuner"
-	"github.com/evald/evald/tests/testutil/proctest"
-	"github.com/evald/evald/tests/testutil/testtier"
+	"github.com/evald/evald/tests/testutil/testheap"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
-// The server is told of a cgroup that has 128 MB more than the process uses. The room for scripts shrinks with what other tests have left
-// in the process: the reserve grows with the limit, and Go keeps the metadata of its largest heap.
-func TestScriptsStopBelowTheCgroupLimit(t *testing.T) {
-	testtier.Slow(t)
-	if !proctest.InOwnProcess(t) {
-		return
+// Each command has fewer arguments than the one before, so it overwrites no reference to the large ones. These grow, so that no
+// buffer is used twice.
+func TestFinishedCommandsPinNoArguments(t *testing.T) {
+	large := strings.Repeat("x", 4<<20)
+	for _, name := range []string{"EXISTS", "EVAL", "MULTI", "a connection each"} {
+		t.Run(name, func(t *testing.T) {
+			s := startServer(t, nil)
+			w := newWire(t, s.Dial())
+			before := testheap.Live()
+			for k := 60; k > 0; k-- {
+				args := []string{"EXISTS"}
+				if name == "EVAL" {
+					args = []string{"EVAL", "return redis.call('EXISTS', unpack(ARGV))", "0"}
+				}
+				for i := range k {
+					args = append(args, strconv.Itoa(i))
+				}
+				switch args = append(args, large[k*50_000:]); name {
+				case "MULTI":
+					w.expect("MULTI", "OK")
+					w.call(args...)
+					w.expect("EXEC", "[0]")
+				case "a connection each":
+					w = newWire(t, s.Dial())
+					fallthrough
+				default:
+					if got := w.call(args...); got != "0" {
+						t.Fatal(got)
+					}
+				}
+			}
+			if grown := testheap.Live() - before; grown > 20<<20 {
+				t.Errorf("60 commands of 1 to 4 MB leave %d MB, want at most 20", grown>>20)
+			}
+		})
 	}
-	s := startServer(t, nil)
-	debug.FreeOSMemory()
-	limit := gctuner.ReadHeap().Resident + 128<<20
-	s.Do(func() {
-		s.gc.Root = fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "cg/memory.max": {Data: fmt.Append(nil, limit)},
-			"proc/self/mountinfo": {Data: []byte("1 2 0:2 / /cg rw - cgroup2 cgroup2 rw\n")}}
-	})
-	c := newWire(t, s.Dial())
-	stopped := func(what, got string) {
-		t.Helper()
-		if !strings.Contains(got, "OOM Script stopped") || c.do("DBSIZE") != "0" {
-			t.Fatalf("%s: %s, with %s keys", what, got, c.do("DBSIZE"))
-		}
-		if heap := gctuner.ReadHeap().InUse; heap > limit {
-			t.Fatalf("%s: the heap has %d bytes, and the cgroup %d", what, heap, limit)
-		}
-	}
-	const tables, kept = "local t = {} while true do t[#t+1] = {} end", "local s = string.rep('x', 7e7) "
-	for _, code := range []string{tables, "redis.call('SET', 'k', 1) pcall(string.rep, 'x', 5e8)",
-		"local s = string.rep('x', 1e6) for i = 1, 200 do redis.call('SET', i, s) end"} {
-		stopped(code, c.do(`EVAL "`+code+`" 0`))
-	}
-	stopped("a library", c.do(`FUNCTION LOAD "#!lua name=big\nlocal s = ('x'):rep(5e8)"`))
-	c.expect(`EVAL "for i = 1, 300 do string.rep('x', 1e6) end return 1" 0`, "1") // garbage is collected
+}
 
-	debug.FreeOSMemory()
-	suspended := startSlow(t, s, kept, "return #s")
-	c.untilContains("pubsub|numsub", "INFO commandstats", 1) // its string is complete
-	stopped("beside a suspended script", c.do(`EVAL "`+kept+`" 0`))
-	if got := suspended.end(); got != "70000000" {
-		t.Error(got)
+func TestLuaStateCountsForMaxmemory(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	w.expect("CONFIG SET maxmemory 40mb maxmemory-policy allkeys-lru", "OK")
+	w.load(`#!lua name=hoard
+		local kept = {}
+		redis.register_function('keep', function() kept[#kept + 1] = ('x'):rep(1e5) return 1 end)
+		redis.register_function('clear', function() kept = {} return 1 end)`)
+	for i := range 300 {
+		w.expect(fmt.Sprintf("SETRANGE k%d 100000 x", i), "100001")
 	}
-	c.expect("CONFIG SET script-max-memory 0", "OK")
-	stopped("without a limit", c.do(`EVAL "string.rep('x', 5e8)" 0`))
-	c.expect("CONFIG SET script-max-memory 10mb", "OK")
-	if got := c.do(`EVAL "` + tables + `" 0`); !strings.Contains(got, "script-max-memory") {
-		t.Error(got)
+	got, calls := "1", 0
+	for ; got == "1" && calls < 400; calls++ {
+		got = w.do("FCALL keep 0")
 	}
+	if !strings.HasPrefix(got, "-OOM library 'hoard' keeps") || calls < 200 || calls > 230 {
+		t.Fatalf("call %d = %s, want a refusal at half of maxmemory", calls, got)
+	}
+	w.expect("SET still works", "OK")
+	if state, total := w.infoNumber("used_memory_vm_functions"), w.infoNumber("used_memory_vm_total"); state < 20<<20 || total < state {
+		t.Errorf("used_memory_vm_functions = %d and used_memory_vm_total = %d, want over 20 MB", state, total)
+	}
+	testwait.For(t, "keys to make room for the state", func() bool { return w.infoNumber("used_memory_dataset") < 20<<20 })
+	w.expect("FCALL clear 0", "1")
+	testwait.For(t, "the state to be counted again", func() bool { return w.infoNumber("used_memory_vm_functions") < 1<<20 })
+	w.expect("FCALL keep 0", "1")
+}
+
+// The inspection of new state is not the trigger's own work.
+func TestTriggerSurvivesLargeSharedState(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	w.load(`#!lua name=settings
+		local all
+		redis.register_function('fill', function() all = {} for i = 1, 500000 do all[i] = {i} end return 1 end)
+		redis.export{get = function(i) return all[i][1] end}`)
+	w.load("#!lua name=orders\nlocal s = redis.require('settings') " +
+		"redis.register_trigger{name = 't', prefix = 'order:', callback = function() redis.call('INCRBY', 'sum', s.get(7)) end}")
+	w.load("#!lua name=counter\nlocal s, n = redis.require('settings'), 0 redis.register_function('count', function() n = n + 1 return n end)")
+	w.expect("FCALL fill 0", "1")
+	w.expect("CONFIG SET trigger-max-runtime 10", "OK")
+	for i := 1; i <= 3; i++ {
+		w.expect("FCALL count 0", strconv.Itoa(i))
+		w.expect(fmt.Sprintf("SET order:%d new", i), "OK")
+	}
+	w.expect("GET sum", `"21"`)
 }

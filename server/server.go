@@ -103,6 +103,7 @@ type Server struct {
 	upkeep    upkeep
 	converter converter
 	repacker  repacker
+	luaState  stateCounter
 
 	hub      hub // channels and who listens to them
 	group    groupStream

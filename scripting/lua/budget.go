@@ -135,6 +135,9 @@ func stringSize(n int) int64 {
 // Memory returns how many bytes the values of the run take, with garbage that has not been noticed yet.
 func (s *State) Memory() int64 { return s.budget.Memory - s.unopened - s.bytes }
 
+// used is Memory without the multiples of hold, which fill the top four bits.
+func (s *State) used() int64 { return max(0, s.Memory()<<4>>4) }
+
 // recount counts the live objects, so that garbage no longer counts. It stops the run if less than a 32nd of
 // the limit is left, because counting again and again near the limit would take too long. Memory that running
 // natives have allocated counts as alive, even if it cannot be reached.
@@ -151,6 +154,9 @@ func (s *State) fits(wanted int64) bool {
 		return false
 	}
 	if s.bytes < 0 && s.nextLap() {
+		if s.barrierOpen() {
+			s.traceIfDue()
+		}
 		return true
 	}
 	held := wanted
@@ -163,7 +169,7 @@ func (s *State) fits(wanted int64) bool {
 		return false
 	}
 	s.share(limit - live)
-	s.nativeStart, s.lapStart = s.bytes+held, limit-live
+	s.nativeStart, s.lapStart, s.tracedAt = s.bytes+held, limit-live, min(s.tracedAt, live)
 	return true
 }
 

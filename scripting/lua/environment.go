@@ -66,10 +66,11 @@ func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
 	s.newWalk().visit(roots, visit)
 }
 
-func (s *State) newWalk() *counter {
-	c := &counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}}
-	c.seen[s.Global("pairs").p], c.seen[s.Global("ipairs").p] = true, true
-	return c
+func (s *State) newWalk() *counter { return &counter{s: s, seen: map[unsafe.Pointer]bool{}} }
+
+// isConstantRoot reports whether walks leave an object out.
+func (s *State) isConstantRoot(p unsafe.Pointer) bool {
+	return p == unsafe.Pointer(s.globals) || (*header)(p).kind == tagNative && (p == s.Global("pairs").p || p == s.Global("ipairs").p)
 }
 
 // visit is reachable without the objects that c has seen before.
@@ -99,7 +100,7 @@ func (c *counter) reach(p unsafe.Pointer) {
 
 // enqueue puts the object at p on the list if Adopt has not seen it.
 func (c *counter) enqueue(p unsafe.Pointer) {
-	if !c.seen[p] {
+	if !c.seen[p] && !c.s.isConstantRoot(p) {
 		c.seen[p] = true
 		c.todo = append(c.todo, p)
 	}

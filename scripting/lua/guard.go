@@ -2,20 +2,28 @@ package lua
 
 // Whether functions really change what they keep between calls. Adopt only says that they could: most tables at a library's top level
 // are constants. The write barrier removes a table's guard at its first write.
+//
+// A guarded table has the id of its first Guard, so a write makes only those Guards inspect their tables that share one with it.
+// Ids repeat, which at worst causes a needless inspection.
 
 import (
+	"maps"
 	"slices"
 	"unsafe"
 )
 
 // guards is the State's part.
 type guards struct {
-	writes  int    // that have removed a guard
-	onWrite func() // may be nil
+	newest  stamp         // the id of the last Guard
+	writes  int           // that have removed a guard
+	byID    map[stamp]int // the same for each id
+	onWrite func()        // may be nil
 }
 
-func (g *guards) written() {
+func (g *guards) written(table *stamp) {
+	*table &^= guarded
 	g.writes++
+	g.byID[*table&guardIDs]++
 	if g.onWrite != nil {
 		g.onWrite()
 	}
@@ -25,7 +33,9 @@ func (g *guards) written() {
 type Guard struct {
 	state   *State
 	tables  []*Table
-	checked int // state.guards.writes when all tables were still guarded
+	ids     []stamp // that they have
+	checked int     // state.guards.writes when all tables were still guarded
+	own     int     // ownWrites at that time
 	broken  bool
 }
 
@@ -44,10 +54,25 @@ func (s *State) Guard(onWrite func(), inherited []*Guard, roots ...Value) *Guard
 	if g.broken {
 		g.tables = nil
 	}
+	s.guards.newest = (s.guards.newest + stampStep) & guardIDs
+	ids := map[stamp]bool{}
 	for _, t := range g.tables {
-		t.stamp |= guarded
+		if t.stamp&guarded == 0 {
+			t.stamp.observe(guarded, guardIDs, s.guards.newest)
+		}
+		ids[t.stamp&guardIDs] = true
 	}
+	g.ids = slices.Collect(maps.Keys(ids))
+	g.own = g.ownWrites()
 	return g
+}
+
+// ownWrites counts the writes to tables that have one of g's ids.
+func (g *Guard) ownWrites() (n int) {
+	for _, id := range g.ids {
+		n += g.state.guards.byID[id]
+	}
+	return n
 }
 
 // Broken reports whether something may have changed. A nil Guard watches nothing.
@@ -55,8 +80,19 @@ func (g *Guard) Broken() bool {
 	if g == nil {
 		return false
 	}
-	if writes := g.state.guards.writes; g.checked != writes && !g.broken {
-		g.checked, g.broken = writes, slices.ContainsFunc(g.tables, func(t *Table) bool { return t.stamp&guarded == 0 })
+	if g.checked != g.state.guards.writes && !g.broken {
+		g.check()
 	}
 	return g.broken
+}
+
+func (g *Guard) check() {
+	g.checked = g.state.guards.writes
+	if own := g.ownWrites(); own != g.own {
+		g.state.visits += int64(len(g.tables))
+		g.own, g.broken = own, slices.ContainsFunc(g.tables, func(t *Table) bool { return t.stamp&guarded == 0 })
+	}
+	if g.broken {
+		g.tables = nil // the library may have dropped them
+	}
 }

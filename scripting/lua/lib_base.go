@@ -376,7 +376,7 @@ func (c *Call) readPiece(reader Value) (piece Value, ok bool) {
 
 func baseNewProxy(c *Call) int {
 	s := c.s
-	u := &userdata{header: header{kind: tagUserdata}, env: c.t.env}
+	u := &userdata{header: header{kind: tagUserdata}, stamp: c.s.stamp, env: c.t.env}
 	s.charge(64)
 	s.ids++
 	u.id = s.ids

@@ -18,7 +18,7 @@ func (l *library) tableSort(c *Call) int {
 	if c.Has(2) {
 		s.less = c.CheckKind(2, KindFunction)
 	} else if !t.Readonly() && 1 < n && n <= int(t.asize) {
-		t.checkWritable(c.s)
+		t.beforeRearrange(c.s)
 		if l.sortNumbers(c, t.elements(n)) || sortStrings(c, t.elements(n)) {
 			return 0
 		}

@@ -113,7 +113,7 @@ func tableInsert(c *Call) int {
 	}
 	pos := c.CheckInt32(2)
 	end = max(end, pos)
-	t.checkWritable(c.s)
+	t.beforeStore(c.s, Int(end), c.Arg(3))
 	if pos > 0 && end <= int(t.asize) {
 		elements := t.elements(end)
 		for n := end - pos; n > 0; n -= min(n, pieceValues) {
@@ -124,10 +124,10 @@ func tableInsert(c *Call) int {
 	} else {
 		for i := end; i > pos; i-- {
 			c.Steps(1)
-			t.SetInt(c.s, i, t.GetInt(i-1))
+			t.setInt(c.s, int64(i), t.GetInt(i-1))
 		}
 	}
-	t.SetInt(c.s, pos, c.Arg(3))
+	t.setInt(c.s, int64(pos), c.Arg(3))
 	return 0
 }
 
@@ -139,7 +139,7 @@ func tableRemove(c *Call) int {
 		return 0
 	}
 	v := t.GetInt(pos)
-	t.checkWritable(c.s)
+	t.beforeRearrange(c.s)
 	if end <= int(t.asize) {
 		elements := t.elements(end)
 		for from := pos; from < end; from += pieceValues {
@@ -150,7 +150,7 @@ func tableRemove(c *Call) int {
 	} else {
 		for ; pos < end; pos++ {
 			c.Steps(1)
-			t.SetInt(c.s, pos, t.GetInt(pos+1))
+			t.setInt(c.s, int64(pos), t.GetInt(pos+1))
 		}
 	}
 	t.SetInt(c.s, end, Nil)

@@ -113,13 +113,14 @@ func (t *Thread) setIndex(v, key, x Value, slot int) {
 			o := v.table()
 			t.longKey(key)
 			p := o.find(key)
-			if p.n != tagNil || o.meta == nil {
-				o.checkWritable(s)
-				t.storeAt(o, p, key, x)
-				return
+			if p.n == tagNil {
+				h = s.event(o.meta, eventNewIndex)
 			}
-			if h = s.event(o.meta, eventNewIndex); h.n == tagNil {
-				o.checkWritable(s)
+			if h.n == tagNil {
+				if s.intercepts(o.stamp) {
+					o.beforeSharedStore(s, key, x)
+					p = o.find(key)
+				}
 				t.storeAt(o, p, key, x)
 				return
 			}

@@ -96,6 +96,9 @@ func (s *State) leave(err **Error) {
 // Reset clears what a run has left behind. The host needs it only after a panic that was no Lua error,
 // because such a panic passes through Run.
 func (s *State) Reset() {
+	if s.usesKept || s.barrierOpen() {
+		s.leaveKept()
+	}
 	s.running, s.begun, s.between, s.held = false, false, false, 0
 	s.throwing = 0
 	s.errValue, s.stopErr, s.first = Nil, nil, nil

@@ -179,7 +179,7 @@ func (t *Thread) setSlow(i uint64) {
 		key, x = t.stack[ci.base+b], ci.cl.p.k[c]
 	}
 	t.longKey(key)
-	o.checkWritable(t.s)
+	o.beforeStore(t.s, key, x)
 	if slot := o.appendSmall(t.s, key); slot != nil { // how lists are built
 		*slot = x.clean()
 		return

@@ -30,8 +30,9 @@ type State struct {
 	library *library
 
 	ids       uint32 // the last object id
-	epoch     uint8
-	maxSource int // longest source accepted, in bytes
+	visits    int64  // see Visits
+	suspended int    // how many runs are
+	maxSource int    // longest source accepted, in bytes
 
 	int64Meta, int64Methods *Table // nil before OpenInt64
 
@@ -41,6 +42,9 @@ type State struct {
 
 	barrier   barrier
 	guards    guards
+	regions   regions
+	keepers   Keepers
+	unmetered func(work func())
 	reuseMode ReuseMode
 }
 
@@ -83,6 +87,11 @@ type runState struct {
 	nC         int          // C levels in use, as PUC counts them
 	buffer     []byte
 	gcSettings [2]int // of collectgarbage, without effect
+
+	epoch      uint8 // the mark of the last count
+	usesKept   bool  // see UseKept
+	keptBefore int64 // the most that libraries kept before the run, or -1 before its first trace
+	tracedAt   int64 // the run's bytes at its last trace
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -91,6 +100,9 @@ const DefaultMaxSource = 1 << 20
 // New returns a state with the whole library, protected as Redis protects it.
 func New() *State {
 	s := &State{runState: runState{reuse: new(reuse)}, names: make(map[string]*String), maxSource: DefaultMaxSource}
+	s.guards.byID, s.regions.byID = map[stamp]int{}, map[stamp]*region{}
+	s.keepers = Keepers{all: map[*Keeper]bool{}, epoch: keptMarks}
+	s.unmetered, s.keptBefore = func(work func()) { work() }, -1
 	s.nextStamp()
 	s.SetReuse(defaultReuse)
 	s.SetBudget(Budget{})

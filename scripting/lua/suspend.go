@@ -36,6 +36,8 @@ func (s *State) Between(f func()) {
 func (s *State) Suspend(a *Suspended) {
 	s.closeViews()
 	a.run = s.runState
+	s.suspended++
+	s.usesKept, s.keptBefore, s.tracedAt = false, -1, 0
 	if s.hook != nil {
 		s.hook.lift()
 		s.hook = nil
@@ -64,6 +66,7 @@ func (s *State) Resume(a *Suspended) {
 	}
 	a.spare.main, a.spare.reuse = s.main, s.reuse
 	s.runState = a.run
+	s.suspended--
 	a.run = runState{} // it must not keep the run's values alive
 	if s.hook != nil {
 		s.hook.add(s.hook.p)

@@ -201,6 +201,14 @@ func (t *Table) GetInt(i int) Value { return *t.findInt(int64(i)) }
 // Array returns the elements from 1 on that need no lookup. Some may be nil. The slice is valid until t changes.
 func (t *Table) Array() []Value { return unsafe.Slice((*Value)(t.arr), t.asize) }
 
+// nodes returns the hash part. The slice is valid until t changes.
+func (t *Table) nodes() []node {
+	if !t.HasHashPart() {
+		return nil
+	}
+	return unsafe.Slice((*node)(t.node), 1<<t.lsize)
+}
+
 // GetStr returns t[key] without metamethods.
 func (t *Table) GetStr(key string) Value { return *t.findText(key) }
 
@@ -217,13 +225,15 @@ func (t *Table) HasHashPart() bool { return t.node != unsafe.Pointer(&noNode) }
 
 // Set makes t[key] = v without metamethods. It raises an error if t is read-only or key is nil or NaN.
 func (t *Table) Set(s *State, key, v Value) {
-	t.checkWritable(s)
+	t.beforeStore(s, key, v)
 	t.set(s, key, v)
 }
 
 // SetInt makes t[i] = v without metamethods. It raises an error if t is read-only.
 func (t *Table) SetInt(s *State, i int, v Value) {
-	t.checkWritable(s)
+	if s.intercepts(t.stamp) {
+		t.beforeSharedStore(s, Int(i), v)
+	}
 	if uint(i-1) < uint(t.asize) {
 		*t.slot(uint32(i - 1)) = v.clean()
 		return
@@ -233,11 +243,11 @@ func (t *Table) SetInt(s *State, i int, v Value) {
 
 // SetStr makes t[key] = v without metamethods. It raises an error if t is read-only.
 func (t *Table) SetStr(s *State, key string, v Value) {
-	t.checkWritable(s)
+	if s.intercepts(t.stamp) {
+		t.beforeSharedStore(s, s.internOrNew(key), v)
+	}
 	t.setText(s, key, v)
 }
-
-func (t *Table) checkWritable(s *State) { s.beforeWrite(&t.stamp) }
 
 func (t *Table) set(s *State, key, v Value) {
 	t.absent = 0

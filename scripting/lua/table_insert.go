@@ -41,7 +41,7 @@ func checkKey(s *State, key Value) {
 // reserve gives an absent key a slot without a value, as PUC does before it calls __newindex. That can change the order of pairs. A table
 // that is older than the run is left as it is, because an assignment that stores nothing must not count as a change of Lua state.
 func (t *Table) reserve(s *State, key Value) {
-	if t.stamp&s.stampMask != s.stamp {
+	if s.intercepts(t.stamp) {
 		checkKey(s, key)
 		return
 	}

@@ -21,7 +21,7 @@ type memos struct {
 	results map[memoKey]memo
 	bytes   int
 	seed    maphash.Seed
-	kept    lua.Value // the last function that was kept alive
+	last    lua.Identity // of the function of the newest result
 }
 
 // memoKey names a value. It is zero for one without a key.
@@ -31,7 +31,7 @@ type memoKey struct {
 }
 
 type memo struct {
-	function lua.Value
+	function lua.Identity
 	sum      uint64
 	result   string
 }
@@ -97,7 +97,7 @@ func (hs *API) memo(c *lua.Call) int {
 		if h.key != nil {
 			db = h.opened.db
 		}
-		if e, ok := ms.results[memoKey{db, string(h.key)}]; ok && e.sum == sum && lua.Same(e.function, f) {
+		if e, ok := ms.results[memoKey{db, string(h.key)}]; ok && e.sum == sum && e.function.Is(f) {
 			return c.Return1(c.NewText(e.result))
 		}
 	}
@@ -106,11 +106,10 @@ func (hs *API) memo(c *lua.Call) int {
 		c.ArgError(2, "the function must return a string")
 	}
 	if keeps && len(v.Bytes()) <= memoBytes/4 {
-		if !lua.Same(ms.kept, f) {
-			hs.state.KeepAlive() // otherwise a function of a later run could get the address of f
-			ms.kept = f
+		if !ms.last.Is(f) {
+			ms.last = hs.state.Identify(f)
 		}
-		ms.keep(memoKey{db, string(h.key)}, memo{f, sum, string(v.Bytes())})
+		ms.keep(memoKey{db, string(h.key)}, memo{ms.last, sum, string(v.Bytes())})
 	}
 	return c.Return1(v)
 }
