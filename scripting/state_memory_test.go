@@ -37,7 +37,8 @@ const (
 		redis.register_function('fill', function(_, args) all = {} for i = 1, args[1] do all['k' .. i] = {i} end return 1 end)
 		redis.register_function('number', function() all.k1[1] = all.k1[1] + 1 all.last = all.k1[1] return 1 end)
 		redis.register_function('table', function() all.k2 = {{2}, all.k3} return 1 end)
-		redis.export{get = function(k) return all[k][1] end, put = function(k, v) all[k] = {v} end}`
+		redis.export{get = function(k) return all[k][1] end, put = function(k, v) all[k] = {v} end,
+			entry = function(k) return all[k] end}`
 	counterLibrary = `counter
 		local settings, n, hooks = redis.require('settings'), 0, {}
 		redis.register_function('count', function() n = n + 1 return 1 end)
@@ -66,6 +67,33 @@ func TestWriteCostsOnlyWhatItChanges(t *testing.T) {
 		if small, large := visits(100), visits(10_000); large != small {
 			t.Errorf("%s: %d visits with 10,000 settings, want %d as with 100", write, large, small)
 		}
+	}
+}
+
+func TestLoadDoesNotVisitOthersState(t *testing.T) {
+	const cache = `cache
+		local all = {}
+		redis.register_function('cache', function(_, args) for i = 1, args[1] do all[i] = {i} end return 1 end)
+		redis.export{get = function(i) return all[i] end}`
+	visits := func(entries int) int64 {
+		w := newWorld(t)
+		w.loadLibraries(settingsLibrary, cache)
+		w.expectReplies(fmt.Sprint("FCALL fill 0 ", entries), ":1", fmt.Sprint("FCALL cache 0 ", entries), ":1")
+		w.countState()
+		before := w.r.state.Visits()
+		w.loadLibraries(ordersLibrary, counterLibrary, "both\nredis.export{redis.require('settings').get, redis.require('cache').get}")
+		visits := w.r.state.Visits() - before
+
+		const copier = "#!lua name=copier\nlocal k5 = redis.require('settings').entry('k5') " +
+			"redis.register_function{function_name = 'copy', flags = {'run-as-owner'}, callback = function() return k5[1] end}"
+		if got := w.do("function", "load", copier); !strings.Contains(got, "keeps state") {
+			t.Errorf("an owner's library that holds a table of another = %q, want a refusal", got)
+		}
+		w.expectReplies("EVAL redis.require('settings').entry('k5')[1]=6 0", "$-1", "FCALL order 0", ":6")
+		return visits
+	}
+	if small, large := visits(100), visits(10_000); large != small {
+		t.Errorf("%d visits with 10,000 entries, want %d as with 100", large, small)
 	}
 }
 

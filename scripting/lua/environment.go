@@ -68,6 +68,14 @@ func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
 
 func (s *State) newWalk() *counter { return &counter{s: s, seen: map[unsafe.Pointer]bool{}} }
 
+// newLoadWalk is newWalk for the end of a library's top level. If that has written to no older object, nothing of the library can be in
+// the variables and changed tables of others. The walk then does not enter these, so a load takes no longer for their size.
+func (s *State) newLoadWalk() *counter {
+	c := s.newWalk()
+	c.skipsOldState = s.loading != nil && !s.barrierOpen()
+	return c
+}
+
 // isConstantRoot reports whether walks leave an object out.
 func (s *State) isConstantRoot(p unsafe.Pointer) bool {
 	return p == unsafe.Pointer(s.globals) || (*header)(p).kind == tagNative && (p == s.Global("pairs").p || p == s.Global("ipairs").p)
@@ -78,10 +86,12 @@ func (c *counter) visit(roots []Value, visit func(p unsafe.Pointer)) {
 	for _, v := range roots {
 		c.object(v.p)
 	}
-	for len(c.todo) > 0 && !c.done {
+	for len(c.todo) > 0 {
 		p := c.todo[len(c.todo)-1]
 		c.todo = c.todo[:len(c.todo)-1]
-		visit(p)
+		if visit(p); c.done {
+			return
+		}
 		c.walk(p)
 		c.turn()
 	}

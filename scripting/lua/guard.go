@@ -44,6 +44,9 @@ type Guard struct {
 func (s *State) Guard(onWrite func(), inherited []*Guard, roots ...Value) *Guard {
 	g := &Guard{state: s, checked: s.guards.writes, broken: slices.ContainsFunc(inherited, (*Guard).Broken)}
 	s.guards.onWrite = onWrite
+	if g.broken {
+		return g
+	}
 	s.reachable(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind != tagTable {
 			g.broken = g.broken || changeable(p) // a change of anything else would go unnoticed

@@ -31,6 +31,7 @@ type counter struct {
 	seen           map[unsafe.Pointer]bool
 	reached        func(p unsafe.Pointer) // replaces enqueue during references
 	skipsVariables bool                   // see Changeable
+	skipsOldState  bool                   // see newLoadWalk
 	done           bool                   // ends a visit early
 }
 
@@ -164,6 +165,9 @@ func (c *counter) walk(p unsafe.Pointer) {
 	switch (*header)(p).kind {
 	case tagTable:
 		t := (*Table)(p)
+		if c.skipsOldState && t.stamp != c.s.stamp && t.stamp&(frozen|guarded) == 0 {
+			return
+		}
 		c.total += tableSize + int64(t.asize)*int64(valueSize) + int64(len(t.nodes()))*int64(nodeSize)
 		c.entries(t)
 	case tagFunction:
@@ -172,7 +176,7 @@ func (c *counter) walk(p unsafe.Pointer) {
 		c.table(f.env)
 		for i := range int(f.nup) {
 			// Shared upvalues count once per closure: to notice them would take a set.
-			if u := f.upvalue(i); u != nil && !(c.skipsVariables && f.p.variables>>i&1 != 0) {
+			if u := f.upvalue(i); u != nil && !(f.p.variables>>i&1 != 0 && (c.skipsVariables || c.skipsOldState && u.stamp != c.s.stamp)) {
 				c.total += upvalueSize
 				c.object(u.v.p)
 				if c.keeper != nil {

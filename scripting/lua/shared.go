@@ -9,7 +9,7 @@ import "unsafe"
 func (s *State) AdoptVariables(env *Table, roots ...Value) bool {
 	var closures []*closure
 	variables := map[*upvalue]bool{}
-	s.reachable(roots, func(p unsafe.Pointer) {
+	s.newLoadWalk().visit(roots, func(p unsafe.Pointer) {
 		if (*header)(p).kind != tagFunction {
 			return
 		}
@@ -49,10 +49,11 @@ func (s *State) Changeable(roots ...Value) (found bool) {
 
 // FreezeExcept is Freeze without the tables that others reach.
 func (s *State) FreezeExcept(others []Value, roots ...Value) {
-	c := s.newWalk()
+	c := s.newLoadWalk()
+	c.skipsOldState = c.skipsOldState && len(others) > 0
 	c.visit(others, func(unsafe.Pointer) {})
 	c.visit(roots, func(p unsafe.Pointer) {
-		if (*header)(p).kind == tagTable {
+		if (*header)(p).kind == tagTable && !(c.skipsOldState && (*Table)(p).stamp != s.stamp) {
 			(*Table)(p).stamp |= frozen
 		}
 	})

@@ -82,7 +82,8 @@ func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, r
 	w := &CodeWatch{state: s, source: source, exports: exports,
 		objects: map[unsafe.Pointer]bool{}, edges: map[edge]bool{}, public: map[*Proto]bool{}}
 	w.trusted = append([]*CodeWatch{w}, required...)
-	c := counter{s: s, seen: w.objects}
+	walk := s.newLoadWalk()
+	c := counter{s: s, seen: w.objects, skipsOldState: walk.skipsOldState}
 	record := func(p unsafe.Pointer) {
 		c.references(p, func(to unsafe.Pointer) {
 			if (*header)(to).kind != tagTable || to == unsafe.Pointer(s.globals) {
@@ -90,7 +91,6 @@ func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, r
 			}
 		})
 	}
-	walk := s.newWalk()
 	walk.visit([]Value{exports}, func(p unsafe.Pointer) {
 		if (*header)(p).kind == tagFunction {
 			w.public[(*closure)(p).p] = true
