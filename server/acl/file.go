@@ -61,6 +61,7 @@ func (p Parser) applyLine(u *User, rules []string, where string, wrong *fileErro
 	if err != nil {
 		fmt.Fprintf(wrong, "%s: %v ", where, err)
 	}
+	p.positions = positions{}
 	other := false
 	for _, rule := range rules {
 		switch err := p.userRule(u, rule); {

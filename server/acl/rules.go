@@ -14,6 +14,8 @@ type Parser struct {
 	AllChannels  bool // a new user or selector may use every channel: the parameter acl-pubsub-default
 	AllowMissing bool // a rule may name a command of a function library that is not there yet
 	Stored       bool // the rules come from the store or a file; see stored.go
+
+	positions positions // while a series of rules is applied
 }
 
 // ruleError is why a rule is refused.
@@ -73,6 +75,7 @@ func (p Parser) Apply(u *User, rules []string) error {
 	if err != nil {
 		return err
 	}
+	p.positions = positions{}
 	for _, rule := range rules {
 		if err := p.userRule(u, rule); err != nil {
 			rule, _, _ = strings.Cut(rule, "\x00") // as C prints it
@@ -88,16 +91,11 @@ func joinSelectors(rules []string) ([]string, error) {
 	for i := 0; i < len(rules); i++ {
 		r := rules[i]
 		if strings.HasPrefix(r, "(") && !strings.HasSuffix(r, ")") {
-			begin := r
-			for i++; ; i++ {
-				if i == len(rules) {
-					return nil, ruleError("Unmatched parenthesis in acl selector starting at '" + begin + "'.")
-				}
-				r += " " + rules[i]
-				if strings.HasSuffix(rules[i], ")") {
-					break
-				}
+			n := slices.IndexFunc(rules[i:], func(word string) bool { return strings.HasSuffix(word, ")") })
+			if n < 0 {
+				return nil, ruleError("Unmatched parenthesis in acl selector starting at '" + r + "'.")
 			}
+			r, i = strings.Join(rules[i:i+n+1], " "), i+n
 		}
 		out = append(out, r)
 	}
@@ -132,7 +130,7 @@ func (p Parser) userRule(u *User, rule string) error {
 		if err != nil {
 			return err
 		}
-		u.addPassword(hash)
+		u.addPassword(hash, p.positions)
 	case rule[0] == '<' || rule[0] == '!':
 		hash, err := passwordHash(rule)
 		if err != nil {
@@ -143,6 +141,7 @@ func (p Parser) userRule(u *User, rule string) error {
 			return errNoPass
 		}
 		u.passwords = slices.Delete(u.passwords, i, i+1)
+		delete(p.positions, &u.passwords)
 	case rule[0] == '(' && strings.HasSuffix(rule, ")"):
 		sel := p.newSelector()
 		for _, r := range strings.FieldsFunc(rule[1:len(rule)-1], isSpace) {
@@ -191,7 +190,7 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 	case low == "nocommands" || low == "-@all":
 		sel.setAll(false)
 	case rule[0] == '~' || rule[0] == '%':
-		return sel.keyRule(rule)
+		return sel.keyRule(rule, p.positions)
 	case rule[0] == '&':
 		if sel.allChannels {
 			return errAllChans
@@ -199,9 +198,7 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		if strings.ContainsAny(rule, Space) {
 			return errSyntax
 		}
-		if !slices.Contains(sel.channels, rule[1:]) {
-			sel.channels = append(sel.channels, rule[1:])
-		}
+		p.positions.add(&sel.channels, rule[1:])
 	case low == denyAdmin:
 		p.denyAdminRule(sel)
 	case (rule[0] == '+' || rule[0] == '-') && strings.HasPrefix(rule[1:], "@"):
@@ -233,7 +230,7 @@ func (p Parser) categoryRule(sel *Selector, rule, name string) {
 }
 
 // keyRule adds ~pattern or %RW~pattern.
-func (sel *Selector) keyRule(rule string) error {
+func (sel *Selector) keyRule(rule string, ps positions) error {
 	if sel.allKeys {
 		return errAllKeys
 	}
@@ -255,11 +252,9 @@ func (sel *Selector) keyRule(rule string) error {
 	if strings.ContainsAny(p.pattern, Space) {
 		return errSyntax
 	}
-	for i := range sel.keys {
-		if sel.keys[i].pattern == p.pattern {
-			sel.keys[i].access |= p.access
-			return nil
-		}
+	if i := position(ps, &sel.keys, func(k keyPattern) string { return k.pattern }, p.pattern); i >= 0 {
+		sel.keys[i].access |= p.access
+		return nil
 	}
 	sel.keys = append(sel.keys, p)
 	return nil
@@ -323,8 +318,9 @@ func (p Parser) commandRule(sel *Selector, rule string) error {
 // addRule keeps the rule for ACL LIST, and removes the rules that it overrides.
 func (sel *Selector) addRule(rule string) {
 	body := rule[1:]
+	below := body + "|"
 	sel.rules = slices.DeleteFunc(sel.rules, func(r string) bool {
-		return r[1:] == body || !strings.HasPrefix(body, "@") && strings.HasPrefix(r[1:], body+"|")
+		return r[1:] == body || !strings.HasPrefix(body, "@") && strings.HasPrefix(r[1:], below)
 	})
 	sel.rules = append(sel.rules, rule)
 }

@@ -181,3 +181,25 @@ func TestReplace(t *testing.T) {
 		t.Error("ann is not who she was")
 	}
 }
+
+// TestLongListsHaveNoDuplicates compares a series of rules, for which long lists are indexed, with the same rules one at a time.
+func TestLongListsHaveNoDuplicates(t *testing.T) {
+	p := parser()
+	for seed := range testseed.Range(uint64(5)) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		together, singly := p.NewUser("u"), p.NewUser("u")
+		var rules []string
+		for range 3000 {
+			rule := fmt.Sprint([]string{"~", "%R~", "%W~", "&", ">", ">", "<"}[r.IntN(7)], r.IntN(3*minIndexed))
+			if r.IntN(400) == 0 {
+				rule = []string{"resetkeys", "resetchannels", "resetpass"}[r.IntN(3)]
+			}
+			if p.userRule(singly, rule) == nil {
+				rules = append(rules, rule)
+			}
+		}
+		if err := p.Apply(together, rules); err != nil || together.Rules() != singly.Rules() {
+			t.Errorf("seed %d: the rules are %s (error: %v), want %s", seed, together.Rules(), err, singly.Rules())
+		}
+	}
+}

@@ -56,14 +56,12 @@ func (u *User) Accepts(password []byte) bool {
 func (u *User) SetPassword(password string) {
 	u.passwords, u.flags = nil, u.flags|noPass
 	if password != "" {
-		u.addPassword(hashOf(password))
+		u.addPassword(hashOf(password), nil)
 	}
 }
 
-func (u *User) addPassword(hash string) {
-	if !slices.Contains(u.passwords, hash) {
-		u.passwords = append(u.passwords, hash)
-	}
+func (u *User) addPassword(hash string, ps positions) {
+	ps.add(&u.passwords, hash)
 	u.flags &^= noPass
 }
 
