@@ -92,13 +92,15 @@ func (w waitCounters) since(before waitCounters, mix []Call) (list []Wait) {
 
 // sumWaits combines the rounds of one server, and leaves out the causes that no call waited for.
 func sumWaits(rounds []Result) (list []Wait) {
+	positions := map[[2]string]int{} // by script and cause
 	for _, r := range rounds {
 		if r.Detail == nil {
 			continue
 		}
 		for _, w := range r.Detail.waits {
-			i := slices.IndexFunc(list, func(o Wait) bool { return o.Script == w.Script && o.Cause == w.Cause })
-			if i < 0 {
+			i, ok := positions[[2]string{w.Script, w.Cause}]
+			if !ok {
+				positions[[2]string{w.Script, w.Cause}] = len(list)
 				i, list = len(list), append(list, Wait{Server: r.Server, Script: w.Script, Name: w.Name, Cause: w.Cause})
 			}
 			sum := &list[i]

@@ -108,10 +108,13 @@ func (a *App) collectRequests(c *cli.Context, r *recording, load *monitorlog.Wor
 
 // benchLibraries returns the libraries of one version. Those of --library replace the others.
 func (r *recording) benchLibraries(side int, given []bench.Library) (list []bench.Library) {
+	taken := map[string]bool{"": true}
+	for _, lib := range given {
+		taken[lib.Name] = true
+	}
 	add := func(source string) {
-		name := project.LibraryName(source)
-		if name != "" && !slices.ContainsFunc(slices.Concat(given, list), func(lib bench.Library) bool { return lib.Name == name }) {
-			list = append(list, bench.Library{Name: name, Source: source})
+		if name := project.LibraryName(source); !taken[name] {
+			list, taken[name] = append(list, bench.Library{Name: name, Source: source}), true
 		}
 	}
 	for _, lib := range r.Code.Libraries() {

@@ -47,7 +47,7 @@ func sha1Of(text string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(text)
 // Survey reads a whole log. It keeps texts up to maxBytes, because an application may put its data into them. An error names its line.
 func Survey(r io.Reader, commands *command.Table, maxBytes int) (*Contents, error) {
 	c := &Contents{Texts: map[string]string{}, Calls: map[string]int{}, Databases: map[int]int{}, commands: commands}
-	s := c.Stream(r)
+	s, loaded := c.Stream(r), map[string]bool{}
 	s.learned = func(sha, text string) {
 		if _, ok := c.Texts[sha]; !ok && maxBytes > 0 {
 			c.Texts[sha], maxBytes = text, maxBytes-200-len(text)
@@ -64,8 +64,8 @@ func Survey(r io.Reader, commands *command.Table, maxBytes int) (*Contents, erro
 		for _, r := range unit {
 			c.Databases[r.DB]++
 			c.Start, c.End, c.Pops = cmp.Or(c.Start, r.Micros), r.Micros, c.Pops || r.WaitsUntil != 0
-			if source := r.Args[len(r.Args)-1]; r.Name() == "function" && maxBytes > 0 && !slices.Contains(c.Libraries, source) {
-				c.Libraries, maxBytes = append(c.Libraries, source), maxBytes-len(source)
+			if source := r.Args[len(r.Args)-1]; r.Name() == "function" && maxBytes > 0 && !loaded[source] {
+				c.Libraries, loaded[source], maxBytes = append(c.Libraries, source), true, maxBytes-len(source)
 			} else if r.IsScript() && isEvalsha(r.Name()) {
 				c.Calls[r.sha]++
 			}
@@ -122,42 +122,70 @@ func (c *Contents) Unknown() []string {
 // FindEdited pairs the files that the log does not use with the most similar of its scripts that have no file. It renames those in used,
 // which comes from Identify, and returns their SHA1s.
 func (c *Contents) FindEdited(files []Script, used map[string]Script) (renamed []string) {
-	taken, orphans := map[string]bool{}, map[string]map[string]bool{}
+	exists, taken := map[string]bool{}, map[string]bool{}
+	for _, f := range files {
+		exists[f.Name] = true
+	}
+	var orphans []string
 	for _, sha := range slices.Sorted(maps.Keys(used)) {
-		s := used[sha]
-		if slices.ContainsFunc(files, func(f Script) bool { return f.Name == s.Name }) {
-			taken[s.Name] = true
+		if name := used[sha].Name; exists[name] {
+			taken[name] = true
 		} else if len(orphans) < maxCompared && len(files) > 0 {
-			orphans[sha] = wordPairs(s.Source)
+			orphans = append(orphans, sha)
 		}
 	}
-	type match struct {
-		sha, name  string
-		similarity float64
+	unused := slices.DeleteFunc(slices.Clone(files), func(f Script) bool { return taken[f.Name] })
+	slices.SortStableFunc(unused, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
+	var texts []string
+	for _, sha := range orphans {
+		texts = append(texts, used[sha].Source)
 	}
-	var matches []match
-	for _, f := range files {
+	paired := make([]bool, len(orphans))
+	for _, m := range similarTexts(texts, unused) {
+		if paired[m.text] || taken[unused[m.file].Name] {
+			continue
+		}
+		sha, name := orphans[m.text], unused[m.file].Name
+		used[sha] = Script{name, used[sha].Source}
+		c.scripts[sha], taken[name], paired[m.text], renamed = used[sha], true, true, append(renamed, sha)
+	}
+	return renamed
+}
+
+// A match is a text and a file that are similar, by their indexes.
+type match struct {
+	text, file int32
+	similarity float64
+}
+
+// similarTexts returns the matches that reach minSimilarity, the best first. It compares only those that share a pair of words.
+func similarTexts(texts []string, files []Script) (matches []match) {
+	sizes, having := make([]int, len(texts)), map[string][]int32{} // the texts that have each pair
+	for i, text := range texts {
+		for pair := range wordPairs(text) {
+			having[pair] = append(having[pair], int32(i))
+			sizes[i]++
+		}
+	}
+	shared := make([]int, len(texts))
+	for file, f := range files {
+		clear(shared)
 		pairs := wordPairs(f.Source)
-		for sha, other := range orphans {
-			shared := 0
-			for pair := range other {
-				if pairs[pair] {
-					shared++
-				}
+		for pair := range pairs {
+			for _, i := range having[pair] {
+				shared[i]++
 			}
-			matches = append(matches, match{sha, f.Name, 2 * float64(shared) / float64(1+len(pairs)+len(other))})
+		}
+		for i, n := range shared {
+			if similarity := 2 * float64(n) / float64(1+len(pairs)+sizes[i]); similarity >= minSimilarity {
+				matches = append(matches, match{int32(i), int32(file), similarity})
+			}
 		}
 	}
 	slices.SortFunc(matches, func(a, b match) int {
-		return cmp.Or(cmp.Compare(b.similarity, a.similarity), strings.Compare(a.sha+a.name, b.sha+b.name))
+		return cmp.Or(cmp.Compare(b.similarity, a.similarity), int(a.text-b.text), int(a.file-b.file))
 	})
-	for _, m := range matches {
-		if m.similarity >= minSimilarity && !taken[m.name] && !slices.Contains(renamed, m.sha) {
-			used[m.sha] = Script{m.name, used[m.sha].Source}
-			c.scripts[m.sha], taken[m.name], renamed = used[m.sha], true, append(renamed, m.sha)
-		}
-	}
-	return renamed
+	return matches
 }
 
 var (

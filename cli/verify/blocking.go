@@ -7,7 +7,6 @@ package verify
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/evald/evald/bench/monitorlog"
 )
@@ -18,9 +17,7 @@ func (v *Verifier) Add(calls ...Call) error {
 		return nil
 	}
 	first := calls[0]
-	v.waiting = slices.DeleteFunc(v.waiting, func(w *unit) bool {
-		return w.calls[0].Client == first.Client && !strings.HasPrefix(first.Client, "unix:") || w.calls[0].WaitsUntil < first.Micros
-	})
+	v.waiting.endOf(first.Client)
 	if i := slices.IndexFunc(calls, Call.isFlush); i >= 0 && v.Shared != [2]*Shared{} {
 		return v.addFlush(calls, i)
 	}
@@ -33,12 +30,12 @@ func (v *Verifier) Add(calls ...Call) error {
 			v.Waits()
 		}
 		if served, err := v.served(u); !served {
-			v.waiting = append(v.waiting, u)
+			v.waiting.add(u, fmt.Sprint(first.Name(), first.Keys(v.Commands)))
 			return err
 		}
 	}
 	v.sent(calls)
-	return v.wake(slices.Clone(u.keys), first.Micros)
+	return v.wake(u.keys, first.Micros)
 }
 
 func (v *Verifier) sent(calls []Call) {
@@ -57,32 +54,37 @@ func (v *Verifier) served(pop *unit) (bool, error) {
 
 // wake tries the pops that wait for any of the keys, the oldest first.
 func (v *Verifier) wake(keys []monitorlog.Key, now int64) error {
-	var empty []string
-	for i := 0; i < len(v.waiting); i++ {
-		w := v.waiting[i]
-		if !slices.ContainsFunc(w.keys, func(key monitorlog.Key) bool { return slices.Contains(keys, key) }) {
-			continue
+	for keys = v.waiting.awaited(keys); len(keys) > 0; {
+		served, err := v.serveOne(keys, now)
+		if served == nil {
+			return err
 		}
+		v.waiting.remove(served)
+		keys = v.waiting.awaited(append(keys, served.keys...)) // BLMOVE may have fed another one
+	}
+	return nil
+}
+
+// serveOne returns the oldest pop on any of the keys that finds something, or nil.
+func (v *Verifier) serveOne(keys []monitorlog.Key, now int64) (*waiter, error) {
+	empty := map[string]bool{}
+	for w := range v.waiting.on(keys, now) {
 		r := *w.calls[0].Request
-		wanted := fmt.Sprint(r.Name(), w.calls[0].Keys(v.Commands))
-		if r.Name() != "xreadgroup" && slices.Contains(empty, wanted) { // each group has its own entries
+		if r.Name() != "xreadgroup" && empty[w.wanted] { // each group has its own entries
 			continue
 		}
 		r.Micros = now
 		u, err := v.add([]Call{{Request: &r, repeated: true}})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		served, err := v.served(u)
-		if err != nil {
-			return err
-		} else if !served {
-			empty = append(empty, wanted)
-			continue
+		if served, err := v.served(u); err != nil {
+			return nil, err
+		} else if served {
+			v.sent(u.calls)
+			return w, nil
 		}
-		v.sent(u.calls)
-		v.waiting = slices.Delete(v.waiting, i, i+1)
-		keys, empty, i = append(keys, w.keys...), nil, -1 // BLMOVE may have fed another one
+		empty[w.wanted] = true
 	}
-	return nil
+	return nil, nil
 }

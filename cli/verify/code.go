@@ -20,14 +20,16 @@ type Code struct {
 
 	files     [2]map[string]string // the scripts of each directory, by name
 	expected  []Versions
-	libraries []Versions // in the order in which they load
-	recorded  []string   // the libraries of the log
+	libraries []Versions        // in the order in which they load
+	positions map[string]int    // in libraries, by name
+	recorded  []string          // the libraries of the log
+	first     map[string]string // of those, by name
 	gaps      []string
 }
 
 // NewCode names the scripts of a log. A directory may be nil. names has those that a recording gave them, by SHA1.
 func NewCode(log *monitorlog.Contents, dirs [2]*project.Project, names map[string]string) *Code {
-	code := &Code{files: [2]map[string]string{{}, {}}, recorded: log.Libraries}
+	code := &Code{files: [2]map[string]string{{}, {}}, recorded: log.Libraries, positions: map[string]int{}, first: map[string]string{}}
 	var files []monitorlog.Script
 	for side, dir := range dirs {
 		for _, f := range cmp.Or(dir, &project.Project{}).Scripts {
@@ -70,13 +72,16 @@ func (code *Code) findLibraries(log *monitorlog.Contents, dirs [2]*project.Proje
 	for _, side := range []int{1, 0} {
 		for _, lib := range cmp.Or(dirs[side], &project.Project{}).Libraries {
 			if code.library(lib.Name) == nil {
+				code.positions[lib.Name] = len(code.libraries)
 				code.libraries = append(code.libraries, Versions{Name: lib.Name})
 			}
 			code.library(lib.Name).Sources[side] = lib.Source
 		}
 	}
 	for _, source := range log.Libraries {
-		if lib := code.library(project.LibraryName(source)); lib != nil {
+		name := project.LibraryName(source)
+		code.first[name] = cmp.Or(code.first[name], source)
+		if lib := code.library(name); lib != nil {
 			lib.Sources[0] = cmp.Or(lib.Sources[0], source)
 		}
 	}
@@ -87,7 +92,7 @@ func (code *Code) findLibraries(log *monitorlog.Contents, dirs [2]*project.Proje
 }
 
 func (code *Code) library(name string) *Versions {
-	if i := slices.IndexFunc(code.libraries, func(lib Versions) bool { return lib.Name == name }); i >= 0 {
+	if i, ok := code.positions[name]; ok {
 		return &code.libraries[i]
 	}
 	return nil

@@ -21,7 +21,6 @@ import (
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/luasource"
-	"github.com/evald/evald/scripting/project"
 )
 
 // maxProbedDump is the size up to which a module's value is compared after each call.
@@ -82,7 +81,7 @@ func (code *Code) PrepareModules(o *Options, loaded [2][]string, inspect func([]
 		}
 		if side := slices.Index(isEvald[:], false); side >= 0 {
 			m.ports = append(m.ports, &port{Inspected: in, side: 1 - side})
-		} else if lib := code.library(in.Library); lib != nil && lib.Sources[0] == lib.Sources[1] && code.recordedSource(lib.Name) == "" {
+		} else if lib := code.library(in.Library); lib != nil && lib.Sources[0] == lib.Sources[1] && code.first[lib.Name] == "" {
 			code.Notes = append(code.Notes, "both sides run the same module "+in.Library+": to compare it with a C module, pass --addr")
 		}
 	}
@@ -98,19 +97,12 @@ func (code *Code) PrepareModules(o *Options, loaded [2][]string, inspect func([]
 	return nil
 }
 
-func (code *Code) recordedSource(library string) string {
-	if i := slices.IndexFunc(code.recorded, func(source string) bool { return project.LibraryName(source) == library }); i >= 0 {
-		return code.recorded[i]
-	}
-	return ""
-}
-
 // loadModules gives an evald the needed libraries as they were recorded, or else as it will run them. Redis gets none of them, ever.
 func (code *Code) loadModules(s *Server, side int, isEvald bool, needed map[string]bool) error {
 	var sources [][]byte
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		lib := cmp.Or(code.library(name), &Versions{})
-		if source := cmp.Or(code.recordedSource(name), lib.Sources[side]); !isEvald {
+		if source := cmp.Or(code.first[name], lib.Sources[side]); !isEvald {
 			lib.Sources[side] = ""
 		} else if source != "" {
 			sources = append(sources, []byte(source))

@@ -73,7 +73,7 @@ type Verifier struct {
 	now    int64 // of the last call, in Unix microseconds
 	shift  int64 // from the log's times to what TIME returns on real clocks
 
-	waiting []*unit // blocking pops, the oldest first
+	waiting waiters
 
 	token    string // begins the markers in MONITOR
 	scripts  map[any]*script
@@ -347,6 +347,7 @@ func (v *Verifier) rollbackSide() string {
 // compareKeys returns the differences that a unit has caused, by the index of the last call that used the key.
 func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 	found := map[int]*Difference{}
+	var lastCall map[monitorlog.Key]int // made at the first difference
 	elapsed := u.after[0].now() - u.before[0].now() + u.after[1].now() - u.before[1].now()
 	old := map[int64]bool{} // RENAME and COPY pass an expiry time on
 	for i := range u.keys {
@@ -370,14 +371,23 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 		if len(v.diverged) < maxDiverged {
 			v.diverged[key] = true
 		}
-		for n, c := range slices.Backward(u.calls) {
-			if slices.Contains(c.Touched, key) || slices.Contains(c.Keys(v.Commands), key) {
-				found[n] = cmp.Or(found[n], d)
-				break
-			}
+		if lastCall == nil {
+			lastCall = v.lastCalls(u)
 		}
+		found[lastCall[key]] = cmp.Or(found[lastCall[key]], d)
 	}
 	return found
+}
+
+// lastCalls returns the index of the last call that uses each key of a unit.
+func (v *Verifier) lastCalls(u *unit) map[monitorlog.Key]int {
+	last := map[monitorlog.Key]int{}
+	for n, c := range u.calls {
+		for _, key := range slices.Concat(c.Touched, c.Keys(v.Commands)) {
+			last[key] = n
+		}
+	}
+	return last
 }
 
 func (v *Verifier) snapshots(keys []monitorlog.Key, values string) (s [2]snapshot, _ error) {
