@@ -3,6 +3,7 @@ package cli
 // This file has `evald check`, which finds mistakes in functions and damage in stores.
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -131,7 +132,7 @@ func (a *App) sourcesIn(path string) (files, included []sourceFile, err error) {
 		included = append(included, sourceIn(filepath.Dir(path), part))
 	}
 	f.Path = path
-	return []sourceFile{{path, f.Source, f}}, included, nil
+	return []sourceFile{{path: path, source: f.Source, file: f}}, included, nil
 }
 
 // write prints a problem with its line. The rule's name tells what to write to switch it off.
@@ -140,7 +141,7 @@ func (p problem) write(w io.Writer, colour project.Colour) {
 	if p.Warning {
 		f.Text = "warning: " + f.Text
 	}
-	f.Write(w, p.source, colour)
+	f.Write(w, cmp.Or(p.text, project.NewText(p.source)), colour)
 }
 
 // manyProblems is the number of errors that suggests code which has never been linted.

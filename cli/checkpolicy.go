@@ -33,6 +33,8 @@ type lintPolicy struct {
 	overrides map[string]string // severities from the command line
 	matched   int               // findings that the baseline has hidden
 	stale     int               // entries of checked files that match nothing
+
+	byFile map[string][]baselineEntry // the current baseline
 }
 
 // baselineEntry identifies a finding by the text of its line, so that it stays accepted when the line moves.
@@ -66,7 +68,7 @@ func missing(path string) bool {
 
 // readPolicy returns the defaults if the file does not exist.
 func readPolicy(path string) (*lintPolicy, error) {
-	p := &lintPolicy{path: path, Baseline: []baselineEntry{}}
+	p := &lintPolicy{path: path, byFile: map[string][]baselineEntry{}}
 	text, err := project.ReadText(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return p, nil
@@ -76,6 +78,9 @@ func readPolicy(path string) (*lintPolicy, error) {
 	err = cmp.Or(err, projectfile.CheckSyntax([]byte(textfile.ToLF(text))), d.Decode(p))
 	if err := cmp.Or(err, validSeverities(p.Severity)); err != nil {
 		return nil, textfile.ErrorAt(path, 0, fmt.Errorf("%s: %w", path, err))
+	}
+	for _, e := range p.Baseline {
+		p.byFile[e.File] = append(p.byFile[e.File], e)
 	}
 	return p, nil
 }
@@ -108,30 +113,33 @@ func (p *lintPolicy) relative(path string) string {
 // apply returns the findings of a file that remain, with their severities. The rule redis counts only if redis is set; its
 // findings pass through otherwise. With accept, the findings first become the file's baseline.
 func (p *lintPolicy) apply(file sourceFile, found []check.Finding, redis, accept bool) (left []check.Finding) {
-	name, lines := p.relative(file.path), strings.Split(file.source, "\n")
+	name, lines, codes := p.relative(file.path), strings.Split(file.source, "\n"), map[int]string{}
 	checked := func(e baselineEntry) bool {
-		return e.File == name && p.severity(e.Rule) != "off" && (redis || e.Rule != "redis")
+		return p.severity(e.Rule) != "off" && (redis || e.Rule != "redis")
 	}
 	if accept {
-		p.Baseline = slices.DeleteFunc(p.Baseline, checked)
+		p.byFile[name] = slices.DeleteFunc(p.byFile[name], checked)
 	}
 	accepted := map[baselineEntry]int{}
-	for _, e := range p.Baseline {
+	for _, e := range p.byFile[name] {
 		if checked(e) {
 			accepted[e]++
 			p.stale++
 		}
 	}
 	for _, f := range found {
-		code := strings.Join(strings.Fields(lines[min(max(f.Line, 1), len(lines))-1]), " ")
-		e := baselineEntry{name, f.Rule, strings.ToValidUTF8(code[:min(len(code), 200)], "?")}
+		if _, ok := codes[f.Line]; !ok { // a minified file has all its findings in one long line
+			code := strings.Join(strings.Fields(lines[min(max(f.Line, 1), len(lines))-1]), " ")
+			codes[f.Line] = strings.ToValidUTF8(code[:min(len(code), 200)], "?")
+		}
+		e := baselineEntry{name, f.Rule, codes[f.Line]}
 		f.Warning = p.severity(f.Rule) == "warning"
 		switch {
 		case p.severity(f.Rule) == "off":
 		case f.Rule == "syntax" || !checked(e) || !accept && accepted[e] == 0:
 			left = append(left, f)
 		case accept:
-			p.Baseline = append(p.Baseline, e)
+			p.byFile[name] = append(p.byFile[name], e)
 			p.matched++
 		default:
 			accepted[e]--
@@ -144,10 +152,12 @@ func (p *lintPolicy) apply(file sourceFile, found []check.Finding, redis, accept
 
 // write saves the policy, without the entries of files that are gone.
 func (p *lintPolicy) write() error {
-	p.Baseline = slices.DeleteFunc(p.Baseline, func(e baselineEntry) bool {
-		return missing(filepath.Join(filepath.Dir(p.path), e.File))
-	})
-	slices.SortStableFunc(p.Baseline, func(a, b baselineEntry) int { return strings.Compare(a.File, b.File) })
+	p.Baseline = []baselineEntry{}
+	for _, name := range slices.Sorted(maps.Keys(p.byFile)) {
+		if !missing(filepath.Join(filepath.Dir(p.path), name)) {
+			p.Baseline = append(p.Baseline, p.byFile[name]...)
+		}
+	}
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
 	out.SetEscapeHTML(false)

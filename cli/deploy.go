@@ -187,8 +187,7 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 
 // refuseProblems shows the verdict of evald check for the libraries that each primary would serve, and fails if it has an error.
 func (a *App) refuseProblems(p *project.Project, primaries []*deployTarget) error {
-	var shown []problem
-	failures := 0
+	shown, failures := map[problem]bool{}, 0
 	for i, s := range primaries {
 		if i > 0 && maps.Equal(librarySources(s.libraries), librarySources(primaries[i-1].libraries)) {
 			continue
@@ -198,10 +197,11 @@ func (a *App) refuseProblems(p *project.Project, primaries []*deployTarget) erro
 			return fmt.Errorf("nothing has changed: %w", err)
 		}
 		for _, f := range problems {
-			if slices.Contains(shown, f) {
+			key := problem{sourceFile{path: f.path}, f.Finding}
+			if shown[key] {
 				continue
 			}
-			shown = append(shown, f)
+			shown[key] = true
 			f.Text += takenBy(f.Text, primaries)
 			f.write(a.Out, a.colour())
 			if f.fails() {
@@ -254,13 +254,15 @@ func showChange(w io.Writer, lib project.File, old loadedLibrary, all bool) {
 	}
 	fmt.Fprintf(w, "%s changes (%s)", lib.Name, lib.Path)
 	now := functionsIn(lib.Source)
+	had, has := setOf(old.functions), setOf(now)
+	quoted := setOf(strings.Split(lib.Source, "'")) // a superset of the strings in single quotes
 	for _, name := range now {
-		if !slices.Contains(old.functions, name) {
+		if !had[name] {
 			fmt.Fprintf(w, "  +%s", name)
 		}
 	}
 	for _, name := range old.functions {
-		if !slices.Contains(now, name) && !strings.Contains(lib.Source, "'"+name+"'") {
+		if !has[name] && !quoted[name] {
 			fmt.Fprintf(w, "  -%s", name)
 		}
 	}
@@ -363,4 +365,12 @@ func functionsIn(source string) (names []string) {
 		}
 	}
 	return names
+}
+
+func setOf[T comparable](list []T) map[T]bool {
+	set := make(map[T]bool, len(list))
+	for _, v := range list {
+		set[v] = true
+	}
+	return set
 }

@@ -7,7 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -73,19 +73,20 @@ func (a *App) refuseBreaking(c *cli.Context, changes []string) error {
 // breakingChanges compares libs with the libraries that they replace on each primary.
 func (a *App) breakingChanges(primaries []*deployTarget, libs []project.File) (changes []string) {
 	var next []breaking.Library
-	var compared []string
+	compared, listed := map[string]bool{}, map[string]bool{}
 	for _, s := range primaries {
 		var served []breaking.Library
-		sources := ""
+		var sources strings.Builder
 		for _, lib := range libs {
 			if old, ok := s.libraries[lib.Name]; ok {
-				served, sources = append(served, breaking.Library{Source: old.source, Functions: old.flags}), sources+old.source
+				served = append(served, breaking.Library{Source: old.source, Functions: old.flags})
+				sources.WriteString(old.source)
 			}
 		}
-		if len(served) == 0 || slices.Contains(compared, sources) {
+		if len(served) == 0 || compared[sources.String()] {
 			continue
 		}
-		compared = append(compared, sources)
+		compared[sources.String()] = true
 		if next == nil {
 			// The trial reveals the names and flags that the code computes. If it fails, only the sources are compared.
 			loaded, _, _ := a.trialLoad(s.libraries, byName("", libs))
@@ -94,8 +95,8 @@ func (a *App) breakingChanges(primaries []*deployTarget, libs []project.File) (c
 			}
 		}
 		for _, change := range breaking.Between(served, next) {
-			if !slices.Contains(changes, change) {
-				changes = append(changes, change)
+			if !listed[change] {
+				changes, listed[change] = append(changes, change), true
 			}
 		}
 	}

@@ -22,8 +22,9 @@ func (a *App) showGainedFlags(s *deployTarget, libs []project.File) {
 		if served.Owner != "" {
 			whose = "the user " + served.Owner
 		}
+		had := setOf(served.Functions)
 		for _, f := range next[name].ownership.Functions {
-			if !slices.Contains(served.Functions, f) {
+			if !had[f] {
 				fmt.Fprintf(a.Out, "warning: %s gains the flag run-as-owner: its callers will act with the permissions of %s\n", f, whose)
 			}
 		}
@@ -31,17 +32,25 @@ func (a *App) showGainedFlags(s *deployTarget, libs []project.File) {
 }
 
 // claim gives an owner to the deployed libraries that need one. FUNCTION RESTORE does not, so they are loaded once more.
-func (s *deployTarget) claim(w io.Writer, libs []project.File) error {
+func (s *deployTarget) claim(w io.Writer, libs []project.File) (err error) {
 	before := remote.Ownerships(s.conn)
+	var claimed []string
 	for _, lib := range libs {
 		if o := before[lib.Name]; o.Functions == nil || o.Owner != "" {
 			continue
 		}
-		if _, err := s.do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
-			return fmt.Errorf("%s is deployed, but has no owner, so run TRIGGER OWNER %[1]s <user>: %w", lib.Name, err)
+		if _, err = s.do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
+			err = fmt.Errorf("%s is deployed, but has no owner, so run TRIGGER OWNER %[1]s <user>: %w", lib.Name, err)
+			break
 		}
-		fmt.Fprintf(w, "%s is owned by the user %s; TRIGGER OWNER %[1]s <user> changes that\n",
-			lib.Name, remote.Ownerships(s.conn)[lib.Name].Owner)
+		claimed = append(claimed, lib.Name)
 	}
-	return nil
+	if len(claimed) == 0 {
+		return err
+	}
+	after := remote.Ownerships(s.conn)
+	for _, name := range claimed {
+		fmt.Fprintf(w, "%s is owned by the user %s; TRIGGER OWNER %[1]s <user> changes that\n", name, after[name].Owner)
+	}
+	return err
 }

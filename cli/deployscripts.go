@@ -21,9 +21,10 @@ import (
 // counts, because a SHA1 has one name.
 func unloadedScripts(p *project.Project, primaries []*deployTarget) (list []project.File) {
 	var scripts []project.File
+	seen := map[string]bool{}
 	for _, f := range p.Scripts {
-		if !slices.ContainsFunc(scripts, func(other project.File) bool { return other.Source == f.Source }) {
-			scripts = append(scripts, f)
+		if !seen[f.Source] {
+			scripts, seen[f.Source] = append(scripts, f), true
 		}
 	}
 	stale := map[string]bool{}

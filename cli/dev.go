@@ -228,12 +228,16 @@ func (d *dev) update(ctx context.Context) error {
 // keepEmptied puts back the libraries whose files are empty: editors empty a file before they write it, and its functions
 // shall not be gone meanwhile.
 func (d *dev) keepEmptied(p *project.Project) {
+	empty, kept := map[string]bool{}, map[string]bool{}
+	for _, f := range p.Scripts {
+		empty[f.Path] = f.Source == ""
+	}
 	for _, lib := range d.serving.Load().Libraries {
-		if i := slices.IndexFunc(p.Scripts, func(f project.File) bool { return f.Path == lib.Path && f.Source == "" }); i >= 0 {
-			p.Scripts = slices.Delete(p.Scripts, i, i+1)
-			p.Libraries = append(p.Libraries, lib)
+		if empty[lib.Path] {
+			p.Libraries, kept[lib.Path] = append(p.Libraries, lib), true
 		}
 	}
+	p.Scripts = slices.DeleteFunc(p.Scripts, func(f project.File) bool { return kept[f.Path] })
 }
 
 // showVerdict prints the errors of all files, and the warnings of those that have changed. It skips the libraries whose refusal is
@@ -243,10 +247,15 @@ func (d *dev) showVerdict(p *project.Project, changed []project.File, served map
 	if err != nil {
 		fmt.Fprintln(d.out, d.colour.Red(err.Error()))
 	}
+	refused, isChanged := map[string]bool{}, map[string]bool{} // by the paths of problems
+	for path := range d.broken {
+		refused[filepath.Join(p.Dir, path)] = true
+	}
+	for _, f := range changed {
+		isChanged[filepath.Join(p.Dir, f.Path)] = true
+	}
 	for _, f := range problems {
-		same := func(file project.File) bool { return filepath.Join(p.Dir, file.Path) == f.path }
-		refused := slices.ContainsFunc(p.Libraries, func(lib project.File) bool { return same(lib) && d.broken[lib.Path] })
-		if !refused && (f.fails() || slices.ContainsFunc(changed, same)) {
+		if !refused[f.path] && (f.fails() || isChanged[f.path]) {
 			f.write(d.out, d.colour)
 		}
 	}
@@ -263,11 +272,11 @@ func (d *dev) showVerdict(p *project.Project, changed []project.File, served map
 func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.File) (broken map[string]bool, err error) {
 	broken = map[string]bool{}
 	r := &report{w: d.out, colour: d.colour, project: p}
-	now := map[string]bool{}
-	var libs []project.File
+	now, isChanged := map[string]bool{}, setOf(changed)
+	var libs, taken []project.File
 	for _, lib := range p.Libraries {
 		now[lib.Name] = true
-		if slices.Contains(changed, lib) {
+		if isChanged[lib] {
 			libs = append(libs, lib)
 		}
 	}
@@ -277,15 +286,21 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 		_, err := d.app.restoreLibraries(c, byName(p.Dir, libs))
 		together = err == nil
 	}
-	for _, lib := range libs {
-		var f *project.Finding
+	refusals, durations := make([]*project.Finding, len(libs)), make([]time.Duration, len(libs))
+	for i, lib := range libs {
 		if !together {
 			start = time.Now()
-			if f, err = loadLibrary(c, lib); err != nil {
+			if refusals[i], err = loadLibrary(c, lib); err != nil {
 				return nil, err
 			}
 		}
-		if f != nil {
+		if durations[i] = time.Since(start); refusals[i] == nil {
+			taken = append(taken, lib)
+		}
+	}
+	d.took(taken)
+	for i, lib := range libs {
+		if f := refusals[i]; f != nil {
 			broken[lib.Path] = true
 			fmt.Fprintln(d.out)
 			r.place(d.out, *f)
@@ -295,8 +310,7 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 			continue
 		}
 		d.names[lib.Name] = true
-		d.took(lib)
-		d.say("%s %s loaded in %s", d.colour.Green("✓"), lib.Path, round(time.Since(start)))
+		d.say("%s %s loaded in %s", d.colour.Green("✓"), lib.Path, round(durations[i]))
 	}
 	for name := range d.names {
 		if now[name] || !d.own {
@@ -314,9 +328,9 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 
 // loadScripts loads the changed scripts under their names. The verdict shows why one does not compile.
 func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []project.File) {
-	loaded := 0
+	loaded, isChanged := 0, setOf(changed)
 	for _, f := range p.Scripts {
-		if f.Source == "" || !slices.Contains(changed, f) {
+		if f.Source == "" || !isChanged[f] {
 			continue
 		}
 		if err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
@@ -331,10 +345,13 @@ func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []pr
 	}
 }
 
-// took notes the source that the server has of a library. Errors of calls are shown in it.
-func (d *dev) took(lib project.File) {
-	p := *d.serving.Load()
-	p.Libraries = append(slices.DeleteFunc(slices.Clone(p.Libraries), func(f project.File) bool { return f.Path == lib.Path }), lib)
+// took notes the sources that the server has of libraries. Errors of calls are shown in them.
+func (d *dev) took(libs []project.File) {
+	p, replaced := *d.serving.Load(), map[string]bool{}
+	for _, lib := range libs {
+		replaced[lib.Path] = true
+	}
+	p.Libraries = append(slices.DeleteFunc(slices.Clone(p.Libraries), func(f project.File) bool { return replaced[f.Path] }), libs...)
 	d.serving.Store(&p)
 }
 
@@ -387,11 +404,16 @@ func concerned(p *project.Project, changed []project.File) (tests []project.File
 			names[strings.ToUpper(m[1])], names[strings.ToLower(m[1])] = isChanged[f.Name], isChanged[f.Name]
 		}
 	}
+	lengths := map[int]bool{}
+	for name := range names {
+		lengths[len(name)] = true
+	}
 	for _, t := range p.Tests {
 		known, hit := false, isChanged[t.Path]
-		for name, changed := range names {
-			if strings.Contains(t.Source, name) {
-				known, hit = true, hit || changed
+		for n := range lengths { // a search for each name would read every test once for each function
+			for at := 0; at+n <= len(t.Source) && !hit; at++ {
+				changed, ok := names[t.Source[at:at+n]]
+				known, hit = known || ok, changed
 			}
 		}
 		if hit || !known {

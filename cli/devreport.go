@@ -52,7 +52,7 @@ func (d *dev) report(ctx context.Context, lcov string) error {
 		code := luasource.FingerprintOf(f.Source)
 		originals[code] = append(originals[code], f)
 	}
-	sent := &project.Project{Dir: p.Dir, Libraries: p.Libraries}
+	sent, texts := &project.Project{Dir: p.Dir, Libraries: p.Libraries}, p.Texts()
 	for _, s := range others {
 		if files := originals[luasource.FingerprintOf(s.source)]; len(files) == 1 {
 			covered.add(files[0], s.copyOf(files[0].Source), false)
@@ -62,7 +62,7 @@ func (d *dev) report(ctx context.Context, lcov string) error {
 			continue
 		}
 		paths := scriptdump.Script{Source: s.source}.Paths(false)
-		free := slices.IndexFunc(paths, func(path string) bool { return covered[path] == nil && p.Source(path) == "" })
+		free := slices.IndexFunc(paths, func(path string) bool { return covered[path] == nil && texts[path] == nil })
 		f := project.File{Path: paths[max(0, free)], Source: s.source}
 		sent.Scripts = append(sent.Scripts, f)
 		covered.add(f, s, true)

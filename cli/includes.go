@@ -35,7 +35,8 @@ func includedSources(p *project.Project) (list []sourceFile) {
 
 // original returns the file as it is on disk.
 func (s sourceFile) original() sourceFile {
-	return sourceFile{path: s.path, source: cmp.Or(s.file.Original(), s.source)}
+	source := cmp.Or(s.file.Original(), s.source)
+	return sourceFile{path: s.path, source: source, text: project.NewText(source)}
 }
 
 // lint returns the findings of each original file, by path. A finding in an included file comes once. Its definitions are unused only

@@ -172,8 +172,9 @@ func (a *App) recordLibraries(ctx context.Context, e endpoint, r *record.Recordi
 	}
 	list, _ := e.do(ctx, "FUNCTION", "LIST", "WITHCODE") // without them, a replay reports the functions that the snapshot lacks too
 	sources := remote.LoadedSources(func(args ...string) (resp.Value, error) { return e.do(ctx, args...) })
+	listed := setOf(sources)
 	for _, entry := range list.Array() {
-		if source := respclient.Fields(entry)["library_code"].String(); !slices.Contains(sources, source) {
+		if source := respclient.Fields(entry)["library_code"].String(); !listed[source] {
 			sources = append(sources, source)
 		}
 	}

@@ -134,8 +134,12 @@ func (d *scriptDump) addLog(log *monitorlog.Contents, files []monitorlog.Script,
 	for _, f := range all() { // evald's clients never send these
 		texts[f.SHA1] = f.Script
 	}
+	exists := map[string]bool{}
+	for _, f := range files {
+		exists[f.Name] = true
+	}
 	for sha, s := range log.Identify(files, nil) {
-		if !slices.ContainsFunc(files, func(f monitorlog.Script) bool { return f.Name == s.Name }) {
+		if !exists[s.Name] {
 			s.Name = ""
 		}
 		d.found[sha] = scriptdump.Script{Source: s.Source, Name: s.Name}

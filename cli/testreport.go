@@ -20,9 +20,10 @@ type report struct {
 	w       io.Writer
 	colour  project.Colour
 	project *project.Project
-	single  bool // there is one file: each of its tests gets a line
-	quiet   bool // only failures get lines
-	github  bool // findings also get annotations
+	texts   project.Texts // of project, from the first finding on
+	single  bool          // there is one file: each of its tests gets a line
+	quiet   bool          // only failures get lines
+	github  bool          // findings also get annotations
 	covered coverage
 	spaced  bool // the last line is empty
 
@@ -142,7 +143,10 @@ func (r *report) annotate(title string, f project.Finding) {
 }
 
 func (r *report) place(w io.Writer, f project.Finding) {
-	source := r.project.Source(f.File)
+	if r.texts == nil {
+		r.texts = r.project.Texts()
+	}
+	source := r.texts.Of(f.File)
 	f.File = r.path(f.File)
 	f.Write(w, source, r.colour)
 }
@@ -242,6 +246,7 @@ type (
 // writeJUnit writes the results to a file, one suite for each file of tests.
 func (r *report) writeJUnit(file string) error {
 	var doc junitSuites
+	plain := report{project: r.project, single: true}
 	for i, t := range r.results {
 		if i == 0 || t.File != r.results[i-1].File {
 			doc.Suites = append(doc.Suites, junitSuite{Name: t.File})
@@ -256,7 +261,7 @@ func (r *report) writeJUnit(file string) error {
 		if t.Failure != nil {
 			s.Failures++
 			var text strings.Builder
-			plain := report{w: &text, project: r.project, single: true}
+			plain.w = &text
 			plain.fail(t)
 			c.Failure = &junitMessage{Message: t.Failure.Text, Text: text.String()}
 		}

@@ -15,7 +15,8 @@ import (
 // sourceFile is a Lua file, named as the user can open it.
 type sourceFile struct {
 	path, source string
-	file         project.File // leads from source to the original files; zero if source is not flattened
+	file         project.File  // leads from source to the original files; zero if source is not flattened
+	text         *project.Text // of source, shared by the file's problems; may be nil
 }
 
 // candidate is code to be judged.
@@ -51,8 +52,9 @@ func (a *App) judge(c candidate, o *lintOptions) (problems []problem, err error)
 	checker := a.checker(after, !c.partial)
 	found := c.lint(checker)
 	for _, file := range slices.Concat(c.files, c.included) {
-		for _, f := range c.policies[file.path].apply(file.original(), found[file.path], o.redis, o.accept) {
-			problems = append(problems, problem{file.original(), f})
+		original := file.original()
+		for _, f := range c.policies[file.path].apply(original, found[file.path], o.redis, o.accept) {
+			problems = append(problems, problem{original, f})
 		}
 	}
 	problems = append(problems, a.brokenCallers(before, own, checker)...)
@@ -98,11 +100,16 @@ func (a *App) brokenCallers(served map[string]string, own map[string]sourceFile,
 		if before == nil {
 			before = a.checker(served, true)
 		}
-		known := before.Source(check.Library, served[name])
-		for _, f := range after.Source(check.Library, served[name]) {
-			same := func(k check.Finding) bool { return k.Line == f.Line && k.Column == f.Column && k.Rule == f.Rule }
-			if !slices.ContainsFunc(known, same) {
-				problems = append(problems, problem{servedFile(name, served[name]), f})
+		file, known := servedFile(name, served[name]), map[check.Finding]bool{}
+		withoutText := func(f check.Finding) check.Finding {
+			return check.Finding{Line: f.Line, Column: f.Column, Rule: f.Rule}
+		}
+		for _, f := range before.Source(check.Library, file.source) {
+			known[withoutText(f)] = true
+		}
+		for _, f := range after.Source(check.Library, file.source) {
+			if !known[withoutText(f)] {
+				problems = append(problems, problem{file, f})
 			}
 		}
 	}
@@ -128,7 +135,7 @@ func (a *App) checker(sources map[string]string, complete bool) *check.Checker {
 }
 
 func servedFile(name, source string) sourceFile {
-	return sourceFile{path: "(library " + name + " on the server)", source: source}
+	return sourceFile{path: "(library " + name + " on the server)", source: source, text: project.NewText(source)}
 }
 
 func librarySources(libraries map[string]loadedLibrary) map[string]string {

@@ -30,21 +30,27 @@ func codes(f scripts.Pattern) (list []string) {
 // errorFuncs returns the template functions for declared errors. Their names give way to all others, so that a new @error
 // never renames a class or refuses a header.
 func (n naming) errorFuncs(libs []Library) template.FuncMap {
-	taken, users := strings.Fields(n.reserved), map[string][]string{}
+	taken, users := map[string]bool{}, map[string][]string{}
+	take := func(names ...string) {
+		for _, name := range names {
+			taken[name] = true
+		}
+	}
+	take(strings.Fields(n.reserved)...)
 	for _, lib := range libs {
-		taken = append(taken, n.library(lib.Name)...)
+		take(n.library(lib.Name)...)
 		for _, f := range lib.Functions {
-			taken = append(taken, n.function(f)...)
+			take(n.function(f)...)
 			for _, code := range codes(f) {
 				users[code] = append(users[code], f.Name)
 			}
 		}
 	}
 	free := func(name string) string {
-		for slices.Contains(taken, name) {
+		for taken[name] {
 			name += "_"
 		}
-		taken = append(taken, name)
+		take(name)
 		return name
 	}
 	base, names := free("FunctionError"), map[string]string{}

@@ -38,7 +38,7 @@ func languages(libs []Library) map[string]language {
 	return map[string]language{
 		"ts": {template: "typescript.tmpl", funcs: typescript(), names: tsNaming(),
 			escape: strings.NewReplacer("*/", "* /", "@ts-", `\@ts-`)},
-		"python": {template: "python.tmpl", funcs: python(libs), names: pyModule(libs).naming(),
+		"python": {template: "python.tmpl", funcs: python(libs), names: newPyModule(libs).naming(),
 			escape: strings.NewReplacer(`\`, `\\`, `"`, `\"`)},
 		"go": {template: "go.tmpl", funcs: golang(), tidy: format.Source, names: goNaming(),
 			escape: strings.NewReplacer("+build", "+ build")},

@@ -3,7 +3,6 @@ package generate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"text/template"
 
@@ -11,13 +10,21 @@ import (
 )
 
 func python(libs []Library) template.FuncMap {
-	m := pyModule(libs)
+	m := newPyModule(libs)
 	return template.FuncMap{"signature": pySignature, "tuples": m.tuples, "reply": m.reply, "read": m.readAll,
 		"list": pyList, "source": pySource, "class": pyClass, "method": pyName}
 }
 
-// pyModule is the libraries of one generated module, whose classes share a namespace.
-type pyModule []Library
+// pyModule has the classes of the libraries in one generated module. They share a namespace with those of replies.
+type pyModule map[string]bool
+
+func newPyModule(libs []Library) pyModule {
+	m := pyModule{}
+	for _, lib := range libs {
+		m[pyClass(lib.Name)] = true
+	}
+	return m
+}
 
 func (m pyModule) naming() naming {
 	return naming{
@@ -57,7 +64,7 @@ func pyClass(name string) string { return className(pascal(name), pyReserved) }
 // tuple returns the name of the class for a function's reply.
 func (m pyModule) tuple(function string) string {
 	name := pascal(identifier(function))
-	if among(name, pyReserved) || slices.ContainsFunc(m, func(l Library) bool { return pyClass(l.Name) == name }) {
+	if among(name, pyReserved) || m[name] {
 		return name + "Reply"
 	}
 	return name

@@ -16,19 +16,19 @@ func readonly(f scripts.Pattern) bool { return slices.Contains(f.Flags, "no-writ
 func (n naming) watchFuncs(libs []Library) template.FuncMap {
 	names := map[[2]string]string{}
 	for _, lib := range libs {
-		var taken []string
+		taken := map[string]bool{}
 		for _, f := range lib.Functions {
-			taken = append(taken, n.method(f.Name))
+			taken[n.method(f.Name)] = true
 		}
 		for _, f := range lib.Functions {
 			if !readonly(f) {
 				continue
 			}
 			name := n.method("watch_" + f.Name)
-			for slices.Contains(taken, name) {
+			for taken[name] {
 				name += "_"
 			}
-			taken, names[[2]string{lib.Name, f.Name}] = append(taken, name), name
+			taken[name], names[[2]string{lib.Name, f.Name}] = true, name
 		}
 	}
 	return template.FuncMap{

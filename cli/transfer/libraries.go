@@ -18,6 +18,7 @@ import (
 type importedLibraries struct {
 	format   RDBFormat
 	sources  []string
+	added    map[string]bool      // the same, as a set
 	opaque   [][]byte             // payloads, if the format has no ReadCode
 	deployed Modules              // on the target
 	check    func(RDBEntry) error // of values with the types of all these; nil until it is needed
@@ -38,9 +39,12 @@ func (l *importedLibraries) add(payload []byte) error {
 
 // addSources leaves out a module that the target has already.
 func (l *importedLibraries) addSources(sources []string) {
+	if l.added == nil {
+		l.added = map[string]bool{}
+	}
 	for _, source := range sources {
-		if !slices.Contains(l.deployed.Sources, source) && !slices.Contains(l.sources, source) {
-			l.sources, l.check = append(l.sources, source), nil
+		if !l.added[source] && !slices.Contains(l.deployed.Sources, source) {
+			l.sources, l.added[source], l.check = append(l.sources, source), true, nil
 		}
 	}
 }
@@ -78,7 +82,7 @@ func (l *importedLibraries) send(t *target, skip bool, log io.Writer) error {
 // sendEach writes the libraries that the target takes. It tries the others again while any succeeds, since they may require it.
 func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 	waiting := l.sources
-	l.sources, l.deployed, l.check = nil, Modules{}, nil // from now on the target knows which types exist
+	l.sources, l.added, l.deployed, l.check = nil, nil, Modules{}, nil // from now on the target knows which types exist
 	for {
 		var refused, reasons []string
 		for _, source := range waiting {

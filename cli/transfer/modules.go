@@ -75,9 +75,11 @@ func (k *keyCheck) sendLibraries(t *target) error {
 
 // future returns the imported libraries, and the modules of the target that they do not replace.
 func (l *importedLibraries) future() []string {
-	kept := slices.DeleteFunc(slices.Clone(l.deployed.Sources), func(old string) bool {
-		return slices.ContainsFunc(l.sources, func(source string) bool { return libraryNameOf(source) == libraryNameOf(old) })
-	})
+	replaced := map[string]bool{}
+	for _, source := range l.sources {
+		replaced[libraryNameOf(source)] = true
+	}
+	kept := slices.DeleteFunc(slices.Clone(l.deployed.Sources), func(old string) bool { return replaced[libraryNameOf(old)] })
 	return append(kept, l.sources...)
 }
 

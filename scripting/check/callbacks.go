@@ -30,7 +30,8 @@ func (u *unit) callbacks() {
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		if call, ok := n.(*syntax.Call); ok && len(call.Args) == 1 && callbackKind(call) != "" {
 			if f := u.registration(call); f != nil && len(f.Params) > 0 && f.Params[0].Constant() {
-				events[f.Params[0]] = append(events[f.Params[0]], types.CallbackAPI(callbackKind(call)+"Event")...)
+				fields := slices.Concat(events[f.Params[0]], types.CallbackAPI(callbackKind(call)+"Event")) // registrations may share f
+				events[f.Params[0]] = slices.Compact(slices.Sorted(slices.Values(fields)))
 			}
 		}
 		return true

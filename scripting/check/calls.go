@@ -16,13 +16,18 @@ func (u *unit) calls() {
 	for _, f := range u.functions {
 		u.elements(f)
 	}
+	// Functions inside a callback have no flags: it is not known whether they are called.
+	flagsOf := map[*syntax.Function][]string{}
+	for _, f := range slices.Backward(u.functions) {
+		flagsOf[f.callback] = f.flags
+	}
 	scans := u.inLoops()
 	var flags []string // of the function around the call
 	var visit func(n syntax.Node) bool
 	visit = func(n syntax.Node) bool {
 		if f, ok := n.(*syntax.Function); ok {
 			outer := flags
-			flags = u.flagsOf(f)
+			flags = flagsOf[f]
 			syntax.WalkAll(f.Body, visit)
 			flags = outer
 			return false
@@ -43,17 +48,6 @@ func (u *unit) calls() {
 		return true
 	}
 	syntax.Walk(u.tree.Main, visit)
-}
-
-// flagsOf returns the flags that a function is registered with. Functions inside of it have none: nobody knows whether they
-// are called.
-func (u *unit) flagsOf(f *syntax.Function) []string {
-	for _, r := range u.functions {
-		if r.callback == f {
-			return r.flags
-		}
-	}
-	return nil
 }
 
 // inLoops returns the calls that a loop repeats.

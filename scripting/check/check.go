@@ -19,6 +19,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua"
@@ -134,12 +135,29 @@ type Checker struct {
 	globals  map[string]bool // of Lua itself
 	fields   map[string]bool // of its tables: string.format
 
-	otherCommands []string // see AddLibrary
+	otherCommands map[string]bool // see AddLibrary
+
+	indexed   sync.Once
+	isLibrary map[string]bool
+	isExport  map[[2]string]bool // by library and name
+}
+
+// index makes sets of Libraries and Exports.
+func (c *Checker) index() {
+	c.isLibrary, c.isExport = map[string]bool{}, map[[2]string]bool{}
+	for _, name := range c.Libraries {
+		c.isLibrary[name] = true
+	}
+	for library, names := range c.Exports {
+		for _, name := range names {
+			c.isExport[[2]string{library, name}] = true
+		}
+	}
 }
 
 // New returns a checker for sources that may call the commands of a table, which nobody changes any more.
 func New(commands *command.Table) *Checker {
-	c := &Checker{commands: commands, globals: map[string]bool{}, fields: map[string]bool{}}
+	c := &Checker{commands: commands, globals: map[string]bool{}, fields: map[string]bool{}, otherCommands: map[string]bool{}}
 	each := func(t *lua.Table, yield func(name string, v lua.Value)) {
 		for k, v, more, _ := t.Next(lua.Nil); more; k, v, more, _ = t.Next(k) {
 			yield(strings.Clone(k.Str()), v)
@@ -181,7 +199,12 @@ type unit struct {
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding
 
-	ownCommands []string // that the source registers
+	ownCommands map[string]bool // that the source registers
+
+	// For undefined names, from the first one on.
+	declared    map[string]*syntax.Variable // the first of each name
+	allNames    []string
+	suggestions int // see suggest
 }
 
 // parse returns a unit with a tree, or with one finding for the syntax error.
@@ -299,7 +322,7 @@ func (u *unit) readIgnores() {
 			}
 		}
 		if file := u.lineMap.At(line).File; words[0] == "ignore-file" {
-			u.ignoredIn[file] = append(u.ignoredIn[file], words[1:]...)
+			u.ignoredIn[file] = slices.Compact(slices.Sorted(slices.Values(append(u.ignoredIn[file], words[1:]...))))
 		} else {
 			u.ignored[line] = append(u.ignored[line], words[1:]...)
 		}

@@ -4,6 +4,7 @@ package check
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,27 +59,27 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 // of bundled modules.
 func (u *unit) ofLibrary(name string) bool {
 	if low := strings.ToLower(name); !strings.Contains(name, ".") {
-		return slices.Contains(u.ownCommands, low) || slices.Contains(u.otherCommands, low)
+		return u.ownCommands[low] || u.otherCommands[low]
 	}
 	spec := u.commands.Lookup([]byte(name))
-	mayBe := func(registered string) bool { return registered == "" || registered == spec.Name } // "": computed
-	return spec == nil || spec.Module == "" || slices.ContainsFunc(u.ownCommands, mayBe) ||
-		slices.ContainsFunc(u.otherCommands, mayBe)
+	mayHave := func(registered map[string]bool) bool { return registered[""] || registered[spec.Name] } // "": computed
+	return spec == nil || spec.Module == "" || mayHave(u.ownCommands) || mayHave(u.otherCommands)
 }
 
 // AddLibrary tells the checker about the commands of a library that the sources may call. Call it before the first check.
 func (c *Checker) AddLibrary(source string) {
 	if tree, err := syntax.Parse(source, "@source"); err == nil {
-		c.otherCommands = append(c.otherCommands, registeredCommands(tree)...)
+		maps.Copy(c.otherCommands, registeredCommands(tree))
 	}
 }
 
-func registeredCommands(tree *syntax.Tree) (names []string) {
+func registeredCommands(tree *syntax.Tree) map[string]bool {
+	names := map[string]bool{}
 	syntax.Walk(tree.Main, func(n syntax.Node) bool {
 		if declared := commandSyntax(n); declared != nil {
 			name, _, _ := strings.Cut(text(declared), " ")
 			name, _, _ = strings.Cut(name, "|")
-			names = append(names, strings.ToLower(name))
+			names[strings.ToLower(name)] = true
 		}
 		call, ok := n.(*syntax.Call)
 		if !ok || len(call.Args) != 1 || path(call.Func) != "redis.register_command" {
@@ -87,7 +88,7 @@ func registeredCommands(tree *syntax.Tree) (names []string) {
 		if t, ok := syntax.Follow(call.Args[0]).(*syntax.Table); ok {
 			for _, f := range t.Fields {
 				if f.Key != nil && text(f.Key) == "name" {
-					names = append(names, strings.ToLower(text(f.Value)))
+					names[strings.ToLower(text(f.Value))] = true
 				}
 			}
 		}

@@ -101,19 +101,30 @@ func (u *unit) undefined(g *syntax.Name) string {
 	if u.kind == Library && (g.Name == "KEYS" || g.Name == "ARGV") {
 		return "there is no " + g.Name + " in a library: a function gets keys and arguments as parameters, function(keys, args)"
 	}
-	var near []string
-	for _, v := range u.tree.Variables {
-		if v.Name == g.Name {
-			return fmt.Sprintf("'%s' is not visible here: %s declares it local to another block, or too late", g.Name, u.cite(v.Pos(), g.Pos()))
+	if u.declared == nil {
+		u.declared = map[string]*syntax.Variable{}
+		for _, v := range slices.Backward(u.tree.Variables) {
+			u.declared[v.Name] = v
 		}
-		near = append(near, v.Name)
+		u.allNames = slices.Concat(keysOf(u.declared), keysOf(u.globals), []string{"redis", "KEYS", "ARGV"})
 	}
-	for name := range u.globals {
-		near = append(near, name)
+	if v := u.declared[g.Name]; v != nil {
+		return fmt.Sprintf("'%s' is not visible here: %s declares it local to another block, or too late", g.Name, u.cite(v.Pos(), g.Pos()))
 	}
-	near = append(near, "redis", "KEYS", "ARGV")
-	u.meant[nearest(g.Name, near)] = true
-	return "undefined variable '" + g.Name + "'" + similar(g.Name, near)
+	best := u.suggest(g.Name, u.allNames)
+	u.meant[best] = true
+	return "undefined variable '" + g.Name + "'" + didYouMean(best)
+}
+
+// maxSuggestions is how many findings of a source get a suggestion from a list that grows with the project. Each one reads that list.
+const maxSuggestions = 100
+
+// suggest is nearest for such a list.
+func (u *unit) suggest(name string, names []string) string {
+	if u.suggestions++; u.suggestions > maxSuggestions {
+		return ""
+	}
+	return nearest(name, names)
 }
 
 func (u *unit) line(place int) int {
@@ -185,10 +196,16 @@ func (u *unit) export(index *syntax.Index, name string) {
 		return
 	}
 	library := text(call.Args[0])
-	if exports, known := u.Exports[library]; known && !slices.Contains(exports, name) {
-		hint := similar(name, slices.Clone(exports))
+	if exports, known := u.Exports[library]; known && !u.exported(library, name) {
+		hint := didYouMean(u.suggest(name, exports))
 		u.report(index.Key.Pos(), "undefined", fmt.Sprintf("the library '%s' exports no %s%s", library, name, hint))
 	}
+}
+
+// exported reports whether a library exports a name.
+func (c *Checker) exported(library, name string) bool {
+	c.indexed.Do(c.index)
+	return c.isExport[[2]string{library, name}]
 }
 
 // extension reports something that Redis 7.0 does not have, where it is used first.
@@ -230,22 +247,23 @@ func isRead(v *syntax.Variable) bool { return len(v.Reads) > 0 }
 func keysOf[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // similar returns ": did you mean ...?" if one of the names is nearly that one.
-func similar(name string, names []string) string {
-	if best := nearest(name, names); best != "" {
-		return ": did you mean " + best + "?"
+func similar(name string, names []string) string { return didYouMean(nearest(name, names)) }
+
+func didYouMean(name string) string {
+	if name == "" {
+		return ""
 	}
-	return ""
+	return ": did you mean " + name + "?"
 }
 
-// nearest returns which of the names is nearly that one, "" if none is.
+// nearest returns which of the names is nearly that one, "" if none is. Of equally near ones it is the first in the alphabet.
 func nearest(name string, names []string) string {
 	best, distance := "", min(2, (len(name)+1)/3)+1
-	slices.Sort(names)
 	for _, n := range names {
 		if n == name || len(n) > len(name)+2 || len(name) > len(n)+2 {
 			continue
 		}
-		if d := editDistance(strings.ToLower(name), strings.ToLower(n)); d < distance {
+		if d := editDistance(strings.ToLower(name), strings.ToLower(n)); d < distance || d == distance && n < best {
 			best, distance = n, d
 		}
 	}

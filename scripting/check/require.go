@@ -4,7 +4,6 @@ package check
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/evald/evald/scripting/lua/syntax"
 )
@@ -14,10 +13,11 @@ func (u *unit) requires() {
 	if u.Libraries == nil {
 		return
 	}
+	u.indexed.Do(u.index)
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		if call, ok := n.(*syntax.Call); ok && path(call.Func) == "redis.require" && len(call.Args) == 1 {
-			if name := text(call.Args[0]); name != "" && !slices.Contains(u.Libraries, name) {
-				u.report(call.Args[0].Pos(), "require", fmt.Sprintf("there is no library '%s'%s", name, similar(name, slices.Clone(u.Libraries))))
+			if name := text(call.Args[0]); name != "" && !u.isLibrary[name] {
+				u.report(call.Args[0].Pos(), "require", fmt.Sprintf("there is no library '%s'%s", name, didYouMean(u.suggest(name, u.Libraries))))
 			}
 		}
 		return true

@@ -13,9 +13,9 @@ import (
 )
 
 func (u *unit) rollbacks() {
+	w := writeFlow{u, map[*syntax.Function]syntax.Node{}}
 	for _, f := range u.functions {
 		if f.callback != nil && slices.Contains(f.flags, "rollback") {
-			w := writeFlow{u, map[*syntax.Function]syntax.Node{}}
 			w.block(f.callback.Body, nil)
 		}
 	}

@@ -28,7 +28,7 @@ func TestExclude(t *testing.T) {
 func TestFindingInLongLine(t *testing.T) {
 	var out strings.Builder
 	filler := strings.Repeat("f() ", 100)
-	Finding{File: "a.lua", Line: 1, Column: 401}.Write(&out, filler+"wrong() "+filler, false)
+	Finding{File: "a.lua", Line: 1, Column: 401}.Write(&out, NewText(filler+"wrong() "+filler), false)
 	lines := strings.Split(out.String(), "\n")
 	if lines[0] != "a.lua:1:401" || len(lines[1]) > 140 || strings.Index(lines[1], "wrong") != strings.Index(lines[2], "^^^^^") {
 		t.Errorf("want an excerpt with carets under the word:\n%s", &out)

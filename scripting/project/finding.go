@@ -3,6 +3,7 @@ package project
 // This file shows errors and warnings with the line of source that they are about.
 
 import (
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"io"
@@ -42,7 +43,7 @@ func (f Finding) place() string {
 
 // Write prints the finding, and below it the line of source with carets under the word that is meant. The carets allow for
 // the width of control characters as a termtext.Writer shows them.
-func (f Finding) Write(w io.Writer, source string, colour Colour) {
+func (f Finding) Write(w io.Writer, source *Text, colour Colour) {
 	paint := colour.Red
 	if f.Warning {
 		paint = colour.Yellow
@@ -52,12 +53,11 @@ func (f Finding) Write(w io.Writer, source string, colour Colour) {
 		separator = ""
 	}
 	fmt.Fprintf(w, "%s%s%s\n", colour.Bold(f.place()), separator, paint(f.Text))
-	lines := strings.Split(source, "\n")
-	if f.Line < 1 || f.Line > len(lines) {
+	line, ok := source.Line(f.Line)
+	if !ok {
 		return
 	}
-	line := strings.TrimRight(lines[f.Line-1], "\r")
-	line, f.Column = excerpt(line, f.Column)
+	line, f.Column = excerpt(strings.TrimRight(line, "\r"), f.Column)
 	fmt.Fprintf(w, "%s %s\n", colour.Dim(fmt.Sprintf("%5d |", f.Line)), strings.ReplaceAll(line, "\t", "    "))
 	if f.Column < 1 || f.Column > len(line)+1 {
 		return
@@ -122,12 +122,14 @@ func Cause(files []File, reply string) *Finding {
 	if m := placeBehind.FindStringSubmatch(reply); m != nil && m[4] != "" {
 		return causeInRequired(files, m[1], m[2], m[3], m[4])
 	}
+	_, function, ok := Locate("", "", reply)
+	m := callbackEnd.FindStringSubmatch(reply)
 	for _, file := range files {
-		cause, function, ok := Locate(file.Path, file.Source, reply)
-		if ok && (file.lineOfName(function) > 0 || file.SHA1() == function) {
+		if ok && (file.lineOfName(function) > 0 || file.hasSHA1(function)) {
+			cause, _, _ := Locate(file.Path, file.Source, reply)
 			return new(file.Relocate(cause))
 		}
-		if m := callbackEnd.FindStringSubmatch(reply); !ok && m != nil && file.lineOfName(m[2]) > 0 {
+		if !ok && m != nil && file.lineOfName(m[2]) > 0 {
 			return new(file.Relocate(Finding{Line: file.lineOfName(m[2]), Text: m[1]}))
 		}
 	}
@@ -147,15 +149,20 @@ func causeInRequired(files []File, text, function, line, library string) *Findin
 		}
 	}
 	for _, file := range files {
-		if n := file.lineOfName(function); n > 0 || file.SHA1() == function {
+		if n := file.lineOfName(function); n > 0 || file.hasSHA1(function) {
 			return new(file.Relocate(Finding{Line: n, Text: fmt.Sprintf("%s (library %s, line %s)", text, library, line)}))
 		}
 	}
 	return nil
 }
 
+func (f File) hasSHA1(name string) bool { return len(name) == 2*sha1.Size && f.SHA1() == name }
+
 // lineOfName returns the line that has a name in quotes, preferably after "name =", or 0.
 func (f File) lineOfName(name string) int {
+	if !strings.Contains(f.Source, name+`'`) && !strings.Contains(f.Source, name+`"`) { // most files, which need no expression
+		return 0
+	}
 	for _, before := range []string{`\bname\s*=\s*`, ""} {
 		if pattern, err := regexp.Compile(before + `['"]` + regexp.QuoteMeta(name) + `['"]`); err == nil {
 			if at := pattern.FindStringIndex(f.Source); at != nil {
@@ -172,13 +179,19 @@ var absentAtLoad = regexp.MustCompile(`nonexistent global variable '(string|math
 
 // At makes a finding for a line of a source. The column follows from the text.
 func At(file, source string, line int, text string) Finding {
+	return NewText(source).At(file, line, text)
+}
+
+// At is the function At for many findings in one text.
+func (t *Text) At(file string, line int, text string) Finding {
+	source := t.source
 	if m := absentAtLoad.FindStringSubmatch(text); m != nil {
 		text += ": at a library's top level, use redis.lua." + m[1]
 	}
 	if at, ok := strayByte(source, text); ok {
 		return Finding{File: file, Line: line, Column: at - strings.LastIndexByte(source[:at], '\n'), Text: stray(source[at:])}
 	}
-	return Finding{File: file, Line: line, Column: column(source, line, text), Text: text}
+	return Finding{File: file, Line: line, Column: t.column(line, text), Text: text}
 }
 
 // strayByte returns the offset of the byte outside ASCII that a syntax error quotes. Lua quotes only the first byte of
@@ -215,12 +228,11 @@ func stray(code string) string {
 
 // column finds the word that an error text quotes in a line: the last one if the parser stopped near it, else the first. If
 // there is none, the start of the code is meant.
-func column(source string, line int, text string) int {
-	lines := strings.Split(source, "\n")
-	if line < 1 || line > len(lines) {
+func (t *Text) column(line int, text string) int {
+	code, ok := t.Line(line)
+	if !ok {
 		return 0
 	}
-	code := lines[line-1]
 	if m := quoted.FindStringSubmatch(text); m != nil && utf8.ValidString(m[1]) {
 		found := regexp.MustCompile(`(^|\W)`+regexp.QuoteMeta(m[1])).FindAllStringIndex(code, -1)
 		if len(found) > 0 && strings.HasPrefix(m[0], "near") {

@@ -25,6 +25,7 @@ type loader struct {
 	fsys     fs.FS  // it must not lead outside the project
 	prelude  string
 	included map[string]string // the text of each file that was inserted, by path
+	dirs     map[string]bool   // of those files
 }
 
 // readSettings returns the settings and their text, or nothing if there is no such file. After an error it still returns the text.
@@ -68,7 +69,7 @@ func (l *loader) read(name string) (string, error) {
 	text, err := textfile.Decode(data)
 	if err == nil {
 		text = textfile.ToLF(text)
-		l.included[name] = text
+		l.included[name], l.dirs[path.Dir(name)] = text, true
 	}
 	return text, err
 }
@@ -112,11 +113,11 @@ func (p *Project) addAll(files []File, fsys fs.FS) error {
 	if !slices.ContainsFunc(files, File.isScript) {
 		err = nil // nothing here gets the prelude
 	}
-	l := &loader{dir: p.Dir, fsys: fsys, prelude: prelude, included: map[string]string{}}
+	l := &loader{dir: p.Dir, fsys: fsys, prelude: prelude, included: map[string]string{}, dirs: map[string]bool{}}
 	if l.prelude != "" { // so that it is known as included, and fails only once
 		_, err = l.flatten(File{Path: SettingsFile, Source: "\n"}, true)
 	}
-	failures := []error{err}
+	failures, failed := []error{err}, map[string]bool{fmt.Sprint(err): true}
 	if err != nil {
 		l.prelude = ""
 	}
@@ -131,8 +132,8 @@ func (p *Project) addAll(files []File, fsys fs.FS) error {
 		if errs[i] == nil && !f.isVerbatim() {
 			errs[i] = f.checkKind(filepath.Join(p.Dir, f.Path))
 		}
-		if errs[i] != nil && !slices.ContainsFunc(failures, func(e error) bool { return fmt.Sprint(e) == errs[i].Error() }) {
-			failures = append(failures, errs[i])
+		if errs[i] != nil && !failed[errs[i].Error()] {
+			failures, failed[errs[i].Error()] = append(failures, errs[i]), true
 		}
 		p.add(f)
 	}
@@ -148,12 +149,7 @@ func (l *loader) isIncluded(name string) bool {
 	if _, ok := l.included[name]; ok || path.Base(path.Dir(name)) != "includes" || IsTest(name) {
 		return ok
 	}
-	for other := range l.included {
-		if path.Dir(other) == path.Dir(name) {
-			return true
-		}
-	}
-	return false
+	return l.dirs[path.Dir(name)]
 }
 
 // keyCount ends file names such as extendLock-2.lua. It changes when the script gets another key.

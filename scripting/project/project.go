@@ -162,16 +162,6 @@ func (f File) SHA1() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Source returns the text of the file with that path, without what it includes. It is "" if there is none.
-func (p *Project) Source(path string) string {
-	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests, p.Included) {
-		if f.Path == path {
-			return f.Original()
-		}
-	}
-	return ""
-}
-
 var requireCall = regexp.MustCompile(`\b(?:redis|server)\.require\s*\(?\s*(?:"([\w]+)"|'([\w]+)')`)
 
 // Requires returns the names of the libraries that the file asks for with redis.require.
@@ -185,7 +175,10 @@ func (f File) Requires() (names []string) {
 // inOrder puts the libraries that others require before these. In a circle, which the server refuses, any order will do.
 func inOrder(libs []File) []File {
 	sorted := make([]File, 0, len(libs))
-	seen := map[string]bool{}
+	seen, byName := map[string]bool{}, map[string]File{}
+	for _, lib := range slices.Backward(libs) {
+		byName[lib.Name] = lib
+	}
 	var visit func(f File)
 	visit = func(f File) {
 		if seen[f.Name] {
@@ -193,8 +186,8 @@ func inOrder(libs []File) []File {
 		}
 		seen[f.Name] = true
 		for _, name := range f.Requires() {
-			if i := slices.IndexFunc(libs, func(lib File) bool { return lib.Name == name }); i >= 0 {
-				visit(libs[i])
+			if lib, ok := byName[name]; ok {
+				visit(lib)
 			}
 		}
 		sorted = append(sorted, f)

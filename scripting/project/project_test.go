@@ -88,7 +88,7 @@ func TestLocate(t *testing.T) {
 		f, function, ok := project.Locate("l.lua", source, c.message)
 		var shown strings.Builder
 		if ok {
-			f.Write(&shown, source, false)
+			f.Write(&shown, project.NewText(source), false)
 		}
 		if shown.String() != c.shown || function != c.function {
 			t.Errorf("%s: function %q, shown\n%s", c.message, function, &shown)

@@ -72,6 +72,6 @@ func FuzzSource(f *testing.F) {
 	f.Add(registration, "near 'f'")
 	f.Fuzz(func(t *testing.T, content, message string) {
 		Decode("a.lua", []byte(content))
-		At("a.lua", content, 1, message).Write(&strings.Builder{}, content, false)
+		At("a.lua", content, 1, message).Write(&strings.Builder{}, NewText(content), false)
 	})
 }

@@ -3,9 +3,11 @@
 package breaking
 
 import (
+	"index/suffixarray"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripting/lua/syntax"
@@ -32,6 +34,7 @@ func Between(served, next []Library) (changes []string) {
 	if after.invalid {
 		return nil
 	}
+	mentions := mentionsIn(next)
 	for _, id := range slices.Sorted(maps.Keys(before.functions)) {
 		old, now := before.functions[id], after.functions[id]
 		var found []string
@@ -41,19 +44,26 @@ func Between(served, next []Library) (changes []string) {
 				compareHeaders(old.header, now.header))
 		case !after.computed:
 			found = []string{"the function was removed"}
-		case !mentions(next, id):
+		case !mentions(id):
 			found = []string{"the function seems to be removed: the new code computes its function names, and does not mention this one"}
 		}
 		for _, text := range found {
 			changes = append(changes, old.name+": "+text)
 		}
 	}
-	return append(changes, compareCommands(served, next)...)
+	return append(changes, compareCommands(served, next, mentions)...)
 }
 
-// mentions reports whether a source contains name, in any case.
-func mentions(libs []Library, name string) bool {
-	return slices.ContainsFunc(libs, func(l Library) bool { return strings.Contains(strings.ToLower(l.Source), strings.ToLower(name)) })
+// mentionsIn returns a function that reports whether one of the sources contains name, in any case.
+func mentionsIn(libs []Library) func(name string) bool {
+	index := sync.OnceValue(func() *suffixarray.Index {
+		var all []byte
+		for _, lib := range libs {
+			all = append(append(all, strings.ToLower(lib.Source)...), 0)
+		}
+		return suffixarray.New(all)
+	})
+	return func(name string) bool { return len(index().Lookup([]byte(strings.ToLower(name)), 1)) > 0 }
 }
 
 // function is what callers can rely on.

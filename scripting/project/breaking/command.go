@@ -107,7 +107,7 @@ func splitTerms(declared string) (terms []string) {
 	return terms
 }
 
-func compareCommands(served, next []Library) (changes []string) {
+func compareCommands(served, next []Library, mentions func(name string) bool) (changes []string) {
 	before, _ := readCommands(served)
 	after, computed := readCommands(next)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
@@ -119,7 +119,7 @@ func compareCommands(served, next []Library) (changes []string) {
 			if old.terms != nil && now.terms != nil && !extends(now.terms, old.terms) {
 				found = append(found, fmt.Sprintf("the arguments changed from %q to %q", strings.Join(old.terms, " "), strings.Join(now.terms, " ")))
 			}
-		case mentions(next, name) && computed:
+		case computed && mentions(name):
 		case computed:
 			found = []string{"the command seems to be removed: the new code computes its command names, and does not mention this one"}
 		default:

@@ -325,7 +325,7 @@ func (r *runner) finish(*lua.Call) {
 // unexpected makes a failure of an error reply. If it comes from a line of the project, that line is the cause.
 func (r *runner) unexpected(e *replyError) *Failure {
 	f := r.failure(e.site, e.text)
-	switch f.Cause = Cause(r.project, e.text); {
+	switch f.Cause = project.Cause(r.code, e.text); {
 	case f.Cause != nil && e.callback != "":
 		f.Text = "the callback " + e.callback + " failed"
 	case f.Cause != nil:

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/project"
 )
 
 // expectation is expect(got), until one of the words behind it compares the value.
@@ -123,7 +124,7 @@ func (r *runner) differ(c *lua.Call, e *expectation, word, want string) {
 	f.Got, f.Wanted = show(e.got), want
 	if e.err != nil {
 		f.Got = "error " + quote(e.err.text)
-		if f.Cause = Cause(r.project, e.err.text); f.Cause != nil {
+		if f.Cause = project.Cause(r.code, e.err.text); f.Cause != nil {
 			f.Got = "an error"
 		}
 	}
@@ -134,15 +135,12 @@ func (r *runner) differ(c *lua.Call, e *expectation, word, want string) {
 
 // point moves the caret of a failure to a word in its line.
 func (r *runner) point(f *Failure, word string) {
-	source := r.run.file.Original()
+	source := r.run.original
 	if f.File != r.run.file.Path {
-		source = r.project.Source(f.File)
+		source = r.texts.Of(f.File)
 	}
-	lines := strings.Split(source, "\n")
-	if f.Line < 1 || f.Line > len(lines) {
-		return
-	}
-	if at := regexp.MustCompile(`\b` + word + `\b`).FindStringIndex(lines[f.Line-1]); at != nil {
+	line, _ := source.Line(f.Line)
+	if at := regexp.MustCompile(`\b` + word + `\b`).FindStringIndex(line); at != nil {
 		f.Column = at[0] + 1
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,7 +82,8 @@ func Run(ctx context.Context, s Server, p *project.Project, o Options) error {
 	if o.Timeout == 0 {
 		o.Timeout = DefaultTimeout
 	}
-	r := &runner{ctx: ctx, server: s, project: p, options: o, headers: map[string][]scripts.Header{}, warned: map[string]bool{}}
+	r := &runner{ctx: ctx, server: s, project: p, texts: p.Texts(), code: slices.Concat(p.Libraries, p.Scripts), options: o,
+		headers: map[string][]scripts.Header{}, warned: map[string]bool{}}
 	defer r.hangUp()
 	for _, f := range o.Tests {
 		if err := r.file(f); err != nil {
@@ -96,6 +98,8 @@ type runner struct {
 	ctx     context.Context
 	server  Server
 	project *project.Project
+	texts   project.Texts
+	code    []project.File // the libraries and scripts
 	options Options
 	headers map[string][]scripts.Header // by source
 	warned  map[string]bool             // see probe.warn
@@ -113,6 +117,9 @@ type runner struct {
 // run is the state of the test that runs.
 type run struct {
 	file     project.File
+	text     *project.Text // of file.Source
+	original *project.Text
+	origin   func(line int) (file string, fileLine int)
 	tests    []testCase // those that the file has named
 	declared int        // the line of the running test in the file's flattened source
 	started  time.Time  // zero while the file itself runs
@@ -143,7 +150,7 @@ type testCase struct {
 func (r *runner) file(f project.File) error {
 	r.state = lua.New()
 	r.openAPI()
-	r.run = run{file: f}
+	r.run = run{file: f, text: project.NewText(f.Source), original: project.NewText(f.Original()), origin: f.Origins()}
 	start := time.Now()
 	r.run.deadline = start.Add(r.options.Timeout)
 	proto, err := r.state.Load(f.Source, "@"+f.Path)
@@ -181,7 +188,7 @@ func (r *runner) test(t testCase) error {
 	r.run.probed, r.run.probeError = map[string]int{}, probeError{}
 	r.run.open, r.run.failed, r.run.changed, r.run.spoiled = nil, nil, false, false
 	e := r.state.CallFunction(t.body, r.finish)
-	_, line := r.run.file.Origin(t.line)
+	_, line := r.run.origin(t.line)
 	result := Result{File: r.run.file.Path, Name: t.name, Line: line, Took: time.Since(start)}
 	result.Failure, result.Skipped = r.verdict(e)
 	r.unblock()
@@ -241,7 +248,9 @@ func (r *runner) syntaxError(err error) *Failure {
 
 // place returns a finding in the file of the test. Lua's texts begin with the place, which the finding says itself.
 func (r *runner) place(line int, text string) project.Finding {
-	return r.run.file.Relocate(project.At(r.run.file.Path, r.run.file.Source, line, chunkPlace.ReplaceAllString(text, "")))
+	f := r.run.text.At(r.run.file.Path, line, chunkPlace.ReplaceAllString(text, ""))
+	f.File, f.Line = r.run.origin(f.Line)
+	return f
 }
 
 var chunkPlace = regexp.MustCompile(`^\S*\.lua:\d+: `)

@@ -126,12 +126,12 @@ func (p *probe) judgeError(v variation, o outcome) {
 	if o.failure == p.usual.failure || !sizeError.MatchString(o.failure) && (!raised || v.size > 0) {
 		return
 	}
-	cause, source := Cause(p.project, o.failure), p.command[1]
+	cause, source := project.Cause(p.code, o.failure), project.NewText(p.command[1])
 	if cause != nil {
-		f, source = *cause, p.project.Source(cause.File)
+		f, source = *cause, p.texts.Of(cause.File)
 	}
-	lines := strings.Split(source, "\n")
-	deliberate := f.Line > 0 && f.Line <= len(lines) && raisingCode.MatchString(lines[f.Line-1]) && !runtimeError.MatchString(f.Text)
+	line, _ := source.Line(f.Line)
+	deliberate := raisingCode.MatchString(line) && !runtimeError.MatchString(f.Text)
 	if deliberate && !o.wrote && v.size == 0 {
 		return
 	}
