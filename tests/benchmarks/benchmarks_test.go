@@ -46,7 +46,7 @@ var benchmarks = map[string]func(*testing.T){
 	"recovery":     startup,                                 // start with 1M and 10M keys on disk, against Redis loading its RDB file
 	"replication":  replication,                             // lag, cutover pauses and CPU cost of replication from and to Redis
 	"rest":         rest,                                    // CPU time of a call over HTTP, against an empty handler plus RESP
-	"scaling":      in("sweep", "TestScaling"),              // growth of CPU time from N to 10N, for every command and tool
+	"scaling":      in("sweep", "Test(Tool)?Scaling"),       // growth of CPU time from N to 10N, for every command and tool
 	"scheduler":    scheduler,                               // GET latency under the loads that the scheduler's rules exist for
 	"search":       search,                                  // selective queries at two sizes, and writes without an index
 	"shapes":       shapes,                                  // memory per key of sessions, jobs, and each type just above its encoding limits

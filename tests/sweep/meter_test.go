@@ -107,16 +107,16 @@ func (m meter) file(pid int, suffix string) string {
 	return filepath.Join(filepath.Dir(m.bin), strconv.Itoa(pid)+suffix)
 }
 
-// tool runs the command line, which must succeed, and returns its usage and output. prepare, if not nil, may set its input or directory.
-func (m meter) tool(t *testing.T, prepare func(*exec.Cmd), args ...string) (u usage, output string) {
+// tool runs the command line, which must end with this exit code, and returns its usage and output. prepare may set its input or directory.
+func (m meter) tool(t *testing.T, exit int, prepare func(*exec.Cmd), args ...string) (u usage, output string) {
 	t.Helper()
 	cmd := proctest.Command(m.bin, args...)
 	if prepare != nil {
 		prepare(cmd)
 	}
 	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("evald %.100q: %v\n%.2000s", args, err, out)
+	if cmd.ProcessState.ExitCode() != exit {
+		t.Fatalf("evald %.100q: %v, want exit status %d\n%.2000s", args[:min(len(args), 10)], err, exit, out)
 	}
 	if m.timed {
 		return usage{cpu: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}, string(out)
