@@ -3,6 +3,7 @@ package cli
 // This file rehearses a deployment on a server in this process.
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -47,7 +48,7 @@ func (a *App) trialLoad(served map[string]loadedLibrary, libs map[string]sourceF
 		}
 		delete(before, culprit)
 	}
-	for left := maps.Clone(libs); len(left) > 0; {
+	for left, first := maps.Clone(libs), true; len(left) > 0; first = false {
 		culprit, err := a.restoreLibraries(trial.conn, left)
 		if err == nil {
 			break
@@ -63,9 +64,27 @@ func (a *App) trialLoad(served map[string]loadedLibrary, libs map[string]sourceF
 			return nil, loadProblem(file, err), nil
 		}
 		delete(left, culprit)
+		if first && served == nil {
+			a.dropUnavailable(trial.conn, left, libs)
+		}
 	}
 	err = trial.open()
 	return trial.libraries, nil, err
+}
+
+// dropUnavailable removes the libraries from left that fail for lack of one outside libs. It tries each alone: to find them by loading
+// all would take one such load for each.
+func (a *App) dropUnavailable(conn *respclient.Client, left, libs map[string]sourceFile) {
+	foreign := func(name string) bool { return libs[name].source == "" }
+	for _, name := range slices.Sorted(maps.Keys(left)) {
+		if !slices.ContainsFunc(project.File{Source: left[name].source}.Requires(), foreign) {
+			continue
+		}
+		_, err := a.restoreLibraries(conn, map[string]sourceFile{name: left[name]})
+		if m := missingLibrary.FindStringSubmatch(fmt.Sprint(err)); m != nil && foreign(m[1]) {
+			delete(left, name)
+		}
+	}
 }
 
 // restoreLibraries loads one or more libraries atomically. With an error, it names the library that most likely caused it.

@@ -13,7 +13,7 @@ import (
 
 // calls checks every call.
 func (u *unit) calls() {
-	for _, f := range u.functions {
+	for _, f := range u.distinctFunctions() {
 		u.elements(f)
 	}
 	// Functions inside a callback have no flags: it is not known whether they are called.

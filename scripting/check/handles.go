@@ -54,7 +54,7 @@ func (u *unit) handles() {
 		}
 		return true
 	})
-	for _, f := range u.functions {
+	for _, f := range u.distinctFunctions() {
 		if f.callback != nil && slices.Contains(f.flags, "no-writes") {
 			h.checkReadOnly(f.callback)
 		}

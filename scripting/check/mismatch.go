@@ -26,7 +26,7 @@ type dataFlow struct {
 
 func (u *unit) mismatches() {
 	var d *dataFlow
-	for _, f := range u.functions {
+	for _, f := range u.distinctFunctions() {
 		if f.header == nil || f.callback == nil || len(f.header.Problems) > 0 || !f.fcall && u.kind != Script {
 			continue
 		}
@@ -83,7 +83,7 @@ func (u *unit) newDataFlow() *dataFlow {
 		}
 		return true
 	})
-	for _, f := range u.functions {
+	for _, f := range u.distinctFunctions() {
 		if f.callback != nil {
 			eachReturned(f.callback, func(value syntax.Expr) { d.replies[value] = true })
 		}

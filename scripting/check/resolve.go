@@ -121,6 +121,23 @@ type registered struct {
 	moreFlags  []string      // that only this kind of callback can have
 }
 
+// distinctFunctions returns one registration for each callback with its header and flags. Many names may share them.
+func (u *unit) distinctFunctions() (list []registered) {
+	type identity struct {
+		callback *syntax.Function
+		header   *scripts.Header
+		flags    string
+		fcall    bool
+	}
+	seen := map[identity]bool{}
+	for _, f := range u.functions {
+		if id := (identity{f.callback, f.header, strings.Join(f.flags, ","), f.fcall}); !seen[id] {
+			list, seen[id] = append(list, f), true
+		}
+	}
+	return list
+}
+
 // findFunctions finds what the source registers. A script is one such function, without a name.
 func (u *unit) findFunctions() {
 	if u.kind == Script {

@@ -14,7 +14,7 @@ import (
 
 func (u *unit) rollbacks() {
 	w := writeFlow{u, map[*syntax.Function]syntax.Node{}}
-	for _, f := range u.functions {
+	for _, f := range u.distinctFunctions() {
 		if f.callback != nil && slices.Contains(f.flags, "rollback") {
 			w.block(f.callback.Body, nil)
 		}

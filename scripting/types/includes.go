@@ -37,7 +37,16 @@ func sharedVariables(source string) (shared []*syntax.Variable) {
 	if err != nil {
 		return nil
 	}
-	fileOf := func(n syntax.Node) string { return origins.At(1 + strings.Count(source[:n.Pos()], "\n")).File }
+	var lineEnds []int
+	for i := range len(source) {
+		if source[i] == '\n' {
+			lineEnds = append(lineEnds, i)
+		}
+	}
+	fileOf := func(n syntax.Node) string {
+		before, _ := slices.BinarySearch(lineEnds, n.Pos())
+		return origins.At(1 + before).File
+	}
 	for _, s := range tree.Main.Body {
 		if d, ok := s.(*syntax.Declaration); ok && fileOf(d) != "" {
 			shared = append(shared, d.Vars...)

@@ -118,13 +118,14 @@ func constant(e syntax.Expr) string {
 
 // commentAbove returns the comment lines right above the line of a place, as an editor shows them.
 func commentAbove(source string, place int) string {
-	lines := strings.Split(source[:place], "\n")
-	first := len(lines) - 1
-	for first > 0 && strings.HasPrefix(strings.TrimSpace(lines[first-1]), "--") {
-		first--
+	lineStart := func(at int) int { return strings.LastIndexByte(source[:at], '\n') + 1 }
+	end := lineStart(place)
+	start := end
+	for start > 0 && strings.HasPrefix(strings.TrimSpace(source[lineStart(start-1):start]), "--") {
+		start = lineStart(start - 1)
 	}
 	var b strings.Builder
-	for _, line := range lines[first : len(lines)-1] {
+	for line := range strings.Lines(source[start:end]) {
 		b.WriteString("---" + strings.TrimPrefix(strings.TrimLeft(strings.TrimSpace(line), "-"), " ") + "\n")
 	}
 	return b.String()

@@ -119,6 +119,20 @@ func lintCases() []toolCase {
 			{"check undefined", 1, "undefined variable 'y1'"},
 			{"check minified", 1, "%n problems"},
 		}},
+		{"shared code", 100, func(w *workspace) {
+			w.write("callback/l.lua", "#!lua name=l\n-- @key key (string) the key\nlocal function f(keys)\n"+
+				w.times("redis.call('SET', keys[1], %i)\n")+"end\n"+
+				w.times("redis.register_function{function_name='f%i', callback=f, flags={'rollback'}}\n"))
+			w.write("exports/l.lua", "#!lua name=l\nlocal M = {}\n"+w.times("-- Returns.\nfunction M.f%i() end\n")+"redis.export(M)\n")
+		}, []toolStep{
+			{"check callback", 0, "no problems"},
+			{"types exports", 0, "written"},
+		}},
+		{"absent requirement", 20, func(w *workspace) {
+			w.writeEach("l%i.lua", "#!lua name=l%i\nredis.require('elsewhere')\n"+function)
+		}, []toolStep{
+			{"check l*.lua", 0, "%n files, no problems"},
+		}},
 		{"files with findings", 100, func(w *workspace) {
 			w.writeEach("p/s%i.lua", "a, b, c, d, e, f, g, h = 1\n")
 			w.writeEach("broken/s%i.lua", includeLine)
