@@ -66,6 +66,7 @@ type evictPool struct {
 	candidates []candidate
 	nextDB     int  // for the random policies: databases take turns
 	missed     bool // see EvictMissed
+	avoided    bool // see EvictAvoided
 }
 
 // Evict removes keys by the policy until the data takes at most limit bytes or max keys are gone. Each step
@@ -78,7 +79,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 	if ks.pool.policy != policy {
 		ks.pool = evictPool{policy: policy}
 	}
-	ks.pool.missed = false
+	ks.pool.missed, ks.pool.avoided = false, false
 	gone, avoided := ks.goneMemory(), 0
 	for ks.UsedMemory()-gone > limit {
 		if n >= max || policy == NoEviction || avoided > maxAvoided {
@@ -90,6 +91,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 		}
 		if len(ks.suspended) > 0 && db.usedBySuspended(e) {
 			avoided++
+			ks.pool.avoided = true
 			continue
 		}
 		if ks.keeps(db, e) {
@@ -216,6 +218,9 @@ func (db *DB) sample(policy EvictPolicy) entry {
 // EvictMissed reports whether the last Evict failed to find keys that qualify among many protected ones. Another call
 // may find them.
 func (ks *Keyspace) EvictMissed() bool { return ks.pool.missed }
+
+// EvictAvoided reports whether the last Evict has left keys because a suspended unit uses them.
+func (ks *Keyspace) EvictAvoided() bool { return ks.pool.avoided }
 
 // fillPool samples keys of db into the pool. It returns false if it finds none that qualifies.
 func (ks *Keyspace) fillPool(db *DB, samples int) (found bool) {

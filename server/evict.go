@@ -37,7 +37,7 @@ func (m *memoryUse) sizeStore() {
 // transaction: no key may vanish in the middle of a unit.
 func (m *memoryUse) evict() bool {
 	limit := int64(m.config.MaxMemory)
-	m.indexWork = m.pendingIndexWork()
+	m.indexWork, m.heldUp = m.pendingIndexWork(), false
 	var reserve int64
 	if m.indexWork.Reserved == 0 {
 		m.dataCeiling = 0
@@ -95,13 +95,17 @@ func (m *memoryUse) evictTo(limit int64) bool {
 	before, evicted := least, m.ks.Stats().Evicted
 	budget := evictBudget * int64(m.config.EvictionTenacity+1) / 11
 	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
-		found = !m.lettersStopEviction() && m.ownUnit(func() {
-			var n int
-			batch := removalBatch(m.ks, evictBatch)
-			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.overhead(), batch)
-			found = n > 0 || m.ks.EvictMissed()
-			scarce = scarce || n < batch && m.ks.EvictMissed()
-		}) && found
+		if found = !m.lettersStopEviction(); found {
+			committed := m.ownUnit(func() { // a trigger may conflict with a preempted unit
+				var n int
+				batch := removalBatch(m.ks, evictBatch)
+				n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.overhead(), batch)
+				found = n > 0 || m.ks.EvictMissed()
+				scarce = scarce || n < batch && m.ks.EvictMissed()
+			})
+			found, fits = found && committed, fits && committed
+			m.heldUp = m.ks.HasSuspended() && (!committed || m.ks.EvictAvoided())
+		}
 		if m.ks.Watched {
 			m.triggers.TrimLetters()
 			fits, futile = m.used() <= limit, futile+1

@@ -96,6 +96,7 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	s.running.client = c
 	if s.busy.depth == 0 && c.runsCommands() { // its invalidations precede the reply, and stay if that is taken back
 		s.env.OutOfMemory = !s.memory.evict()
+		s.env.EvictionHeldUp = s.memory.heldUp
 	}
 	from := c.out.Mark()
 	c.out.Limit(s.clients.outputRoom(c))

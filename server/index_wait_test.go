@@ -265,3 +265,16 @@ func TestWriteWaitsForIndexesThatWaitForAScript(t *testing.T) {
 		t.Errorf("the write got %s, want OK", got)
 	}
 }
+
+func TestJobsWaitForIndexes(t *testing.T) {
+	s := startServer(t, func(o *Options) { o.Config["maxmemory"] = "100mb" })
+	newWire(t, s.Dial()).expect("PING", "PONG")
+	for _, wait := range []bool{true, false} {
+		s.setIndexWork(search.Pending{Wait: wait})
+		s.Do(func() {
+			if got := s.callbacks.writable(); got == wait {
+				t.Errorf("writable() = %v while Wait is %v", got, wait)
+			}
+		})
+	}
+}

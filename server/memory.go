@@ -32,6 +32,7 @@ type memoryUse struct {
 	indexes  indexMemory
 
 	stuck   bool // the last round of eviction could free nothing
+	heldUp  bool // a preempted unit had keys that the last call of evict needed
 	policy  engine.EvictPolicy
 	startup int64 // bytes of the heap when the server was made
 

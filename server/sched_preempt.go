@@ -148,8 +148,10 @@ func (s *Server) nestedTurn() {
 	s.stats.Preemptions++
 	s.running, s.pushes.pushes, s.sockets.readBuf = running{units: l.running.units}, pushes{}, l.readBuf
 
+	outOfMemory, heldUp := s.env.OutOfMemory, s.env.EvictionHeldUp
 	s.delays.BeginNested(began)
 	s.phases.run(nested)
+	s.env.OutOfMemory, s.env.EvictionHeldUp = outOfMemory, heldUp
 
 	if c := l.client; c != nil {
 		s.gate.restoreOutput(c, &l.output)

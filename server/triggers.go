@@ -192,7 +192,7 @@ func (h *callbackHost) deployer() trigger.Deployer {
 
 func (h *callbackHost) writable() bool {
 	s := h.s
-	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped && !h.full()
+	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped && !h.full() && !s.memory.pendingIndexWork().Wait
 }
 
 // full reports whether memory, with what index builds still need, exceeds maxmemory, and eviction will not change that.

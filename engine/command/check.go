@@ -138,7 +138,7 @@ func CheckPermitted(c *Ctx) error {
 		}
 	}
 	if s.Flags&DenyOOM != 0 && !script.AllowOOM {
-		return ErrOOM
+		return env.RefuseForMemory()
 	}
 	return nil
 }
@@ -157,17 +157,26 @@ func (env *Env) CheckScript(flags Flags) error {
 	case env.RefusesWrite(flags) != nil:
 		return ErrScriptDisk
 	case flags&DenyOOM != 0 && env.OutOfMemory:
-		return ErrOOM
+		return env.RefuseForMemory()
 	}
 	return nil
 }
 
+// RefuseForMemory returns ErrOOM. If eviction is only held up by a preempted unit, it raises engine.Conflict instead, so the command runs
+// again after that unit.
+func (env *Env) RefuseForMemory() error {
+	if env.EvictionHeldUp {
+		panic(engine.Conflict{})
+	}
+	return ErrOOM
+}
+
 // Refuses returns the error that a call with these flags gets now because of memory, the disk or the role
-// of a replica.
+// of a replica. It can raise engine.Conflict.
 func (env *Env) Refuses(flags Flags) error {
 	switch {
 	case flags&DenyOOM != 0 && env.OutOfMemory:
-		return ErrOOM
+		return env.RefuseForMemory()
 	case flags&Write == 0:
 		return nil
 	case env.RefusesWrite(flags) != nil:

@@ -128,6 +128,8 @@ type Env struct {
 	Postponed func() int64
 	// OutOfMemory says that the memory was over maxmemory when the client's command began, and that no key could be evicted.
 	OutOfMemory bool
+	// EvictionHeldUp says that keys can be evicted once a preempted unit has ended: see RefuseForMemory.
+	EvictionHeldUp bool
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
 	Fits func(total, more int64) bool
 	// RefuseWrites is the MISCONF or NOREPLICAS error with which writes are refused now, or nil.

@@ -239,7 +239,7 @@ func (d *Dispatcher) backfill(c *command.Ctx) error {
 	case b.Kind != Trigger && b.Kind != Consumer || b.Ignores[Create]:
 		return command.Error("ERR only a consumer, or a trigger on create, can be backfilled")
 	case d.env.OutOfMemory:
-		return command.ErrOOM
+		return d.env.RefuseForMemory()
 	}
 	d.open(0, 0)
 	var keys [][]byte

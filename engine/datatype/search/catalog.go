@@ -48,6 +48,9 @@ type Catalog struct {
 	evicting bool // eviction has had a turn since the memory exceeded the limit
 	running  int  // commands; all but one are preempted
 
+	backlog backlog
+	peeked  []byte // a key, for queuedBytes
+
 	builders     ann.Builders
 	eagerness    int  // effort that a test adds to every step of a query, to have it preempted everywhere
 	manualGraphs bool // a test builds the graphs step by step
@@ -251,6 +254,7 @@ const (
 // the ns that the loop's turn took, so that writers do not outrun the indexes and their memory accounting.
 func (cat *Catalog) Step(nanotime func() int64, turn int64) {
 	cat.graceTurns, cat.callbackWork = max(0, cat.graceTurns-1), 0
+	cat.backlog.worst = 0
 	if cat.graceTurns == 0 {
 		cat.contended = 0
 	}

@@ -134,6 +134,7 @@ func (ix *index) reset() {
 	}
 }
 
+// memory leaves out the queue. Indexing frees it, so no key may be evicted and no write refused for it.
 func (ix *index) memory() int64 {
 	bytes := 4*len(ix.recent.ids) + len(ix.fields)*fieldSize + 2*len(ix.definition)
 	for _, dict := range ix.stores {
@@ -141,7 +142,7 @@ func (ix *index) memory() int64 {
 			bytes += dict.vectors.SampleMemory()
 		}
 	}
-	return int64(bytes) + ix.contentMemory() + int64(len(ix.queue)+len(ix.lapsed))*entrySize
+	return int64(bytes) + ix.contentMemory() + int64(len(ix.lapsed))*entrySize
 }
 
 // contentMemory is the part of memory that grows with the documents.

@@ -80,21 +80,27 @@ func (cat *Catalog) sampled(ix *index) (estimated, reliable bool) {
 	return estimated, estimated && (ix.scanned >= fullSampleKeys/n || at.bytes >= int64(fullSampleBytes/n))
 }
 
-// Pending takes time in proportion to the number of indexes, and does not allocate. It is empty without maxmemory and on a follower.
+// Pending takes time in proportion to the number of indexes, apart from a rare check of the backlog, and does not allocate. It is empty
+// without maxmemory and on a follower.
 func (cat *Catalog) Pending() (p Pending) {
 	var queued int64
-	building := false
+	building, unknown := false, false
 	for _, ix := range cat.indexes {
 		if len(ix.queue) > 0 {
 			queued += ix.unindexed()
 		}
 		building = building || ix.building
+		unknown = unknown || len(ix.queue) > 0 || ix.building && cat.unestimated(ix)
 	}
-	if queued == 0 && !building || cat.Room == nil {
+	if !unknown {
+		cat.backlog = backlog{}
+	}
+	if !unknown && !building || cat.Room == nil {
 		return p
 	}
 	room := cat.Room()
 	if room.Limit == 0 || room.Follower {
+		cat.backlog = backlog{}
 		return p
 	}
 	if building {
@@ -102,6 +108,7 @@ func (cat *Catalog) Pending() (p Pending) {
 	}
 	// Indexing the queue replaces this estimate by a fact, so it never refuses a write.
 	p.Wait = p.Wait || queued > room.Limit/queueShare && room.Used+p.Reserved+queued > room.Limit
+	p.Wait = p.Wait || unknown && cat.overtaken(room, p.Reserved)
 	return p
 }
 
