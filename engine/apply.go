@@ -227,9 +227,12 @@ func (a *Applier) state(key, value []byte) error {
 }
 
 func (a *Applier) named(key, value []byte, set bool) {
+	src := a.ks.named[key[0]]
+	if p, ok := src.(RowPreparer); ok && set {
+		p.PrepareRow(key, value)
+	}
 	a.ks.unit.alone = true // no write set covers named rows
 	a.ks.announceRow(key)
-	src := a.ks.named[key[0]]
 	switch {
 	case src == nil:
 		a.fail(key, errors.New("no reader for rows with this prefix"))

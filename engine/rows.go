@@ -55,6 +55,12 @@ type RowSource interface {
 	DropRow(name []byte)
 }
 
+// A RowPreparer is a RowSource whose SetRow needs long work that changes nothing.
+type RowPreparer interface {
+	// PrepareRow precedes the SetRow of an Applier, whose unit can still be preempted unless it has set another named row.
+	PrepareRow(name, value []byte)
+}
+
 // RegisterRows registers the source of the rows that begin with prefix.
 func (ks *Keyspace) RegisterRows(prefix byte, src RowSource) {
 	if prefix < 'A' || prefix > 'Z' || ks.named[prefix] != nil {

@@ -98,15 +98,8 @@ func (r *Runtime) script(sha []byte) *script {
 	return cmp.Or(r.scripts.get(low[:]), b.scripts[string(low[:])], b.scripts[b.former[string(low[:])]])
 }
 
-// openScript compiles a bundled script that runs for the first time.
-func (r *Runtime) openScript(s *script) error {
-	ready, err := r.compile(s.sha, []byte(s.source), anySource)
-	if err != nil {
-		return err
-	}
-	s.proto = ready.proto
-	return nil
-}
+// openScript compiles a bundled or large stored script that runs for the first time. It can raise engine.Conflict.
+func (r *Runtime) openScript(s *script) error { return r.compileScript(s, anySource, true) }
 
 // openFunction loads the library of a bundled function that is called for the first time.
 func (ld *loader) openFunction(f *function) error {
@@ -143,7 +136,10 @@ func (ld *loader) loadBundled(b *library, c *lua.Call) error {
 	var err error
 	if c == nil {
 		lib, err = ld.loadLibrary(parts, b.source, loadLimits{source: anySource})
-	} else if lib, err = ld.compileLibrary(b.source, anySource); err == nil {
+	} else if fresh, compiled := ld.compileLibrary(b.source, anySource); compiled.err != nil {
+		err = compiled.err
+	} else {
+		lib = fresh
 		loading, resolving := ld.loading, ld.resolving
 		ld.loading, ld.resolving = lib, parts
 		defer func() { ld.loading, ld.resolving = loading, resolving }()

@@ -22,6 +22,7 @@ type script struct {
 	proto  *lua.Proto
 	lru    *list.Element // nil for a script of SCRIPT LOAD, which is never evicted
 	sender string        // the user whose EVAL has added it
+	weight int64         // its share of cache.evictable
 
 	identity *identity // nil until it is needed
 	stats    stats
@@ -30,11 +31,13 @@ type script struct {
 
 // cache holds the compiled scripts by SHA1.
 type cache struct {
-	bySHA   map[string]*script
-	recent  *list.List // of *script, most recent first
-	evicted uint64
-	bytes   int64
-	aside   map[string]error // why a stored script does not compile any more, by SHA1
+	bySHA     map[string]*script
+	recent    *list.List // of *script, most recent first
+	evicted   uint64
+	bytes     int64
+	longest   int              // source that it has ever had
+	evictable int64            // bytes of the sources and the code in recent
+	aside     map[string]error // why a stored script does not compile any more, by SHA1
 }
 
 func newCache() *cache {
@@ -50,19 +53,29 @@ func (c *cache) get(sha []byte) *script {
 	return s
 }
 
-// add puts a new script into the cache. A script of EVAL pushes out the least recently used one if there are
-// too many.
-func (c *cache) add(s *script, forEval bool) {
-	c.bySHA[s.sha] = s
+// add puts a new script into the cache for good.
+func (c *cache) add(s *script) {
+	c.put(s)
+	delete(c.aside, s.sha)
+}
+
+func (c *cache) put(s *script) {
+	c.bySHA[s.sha], s.lru = s, nil // it may come from a flushed cache
 	c.bytes += s.size()
-	if !forEval {
-		delete(c.aside, s.sha)
-		return
+	c.longest = max(c.longest, len(s.source))
+}
+
+// addEvictable puts a new script of EVAL into the cache. It pushes out the least recently used ones if there are too many, or if they
+// take more than maxBytes.
+func (c *cache) addEvictable(s *script, maxBytes int64) {
+	c.put(s)
+	s.lru, s.weight = c.recent.PushFront(s), s.size()
+	if s.proto != nil {
+		s.weight += int64(s.proto.Size())
 	}
-	s.lru = c.recent.PushFront(s)
-	for c.recent.Len() > evalCacheSize {
-		old := c.recent.Back().Value.(*script)
-		c.remove(old)
+	c.evictable += s.weight
+	for c.recent.Len() > evalCacheSize || c.recent.Len() > 1 && c.evictable > maxBytes {
+		c.remove(c.recent.Back().Value.(*script))
 		c.evicted++
 	}
 }
@@ -72,6 +85,7 @@ func (c *cache) remove(s *script) {
 	c.bytes -= s.size()
 	if s.lru != nil {
 		c.recent.Remove(s.lru)
+		c.evictable -= s.weight
 	}
 }
 
@@ -82,6 +96,7 @@ func (c *cache) pin(s *script) bool {
 		return false
 	}
 	c.recent.Remove(s.lru)
+	c.evictable -= s.weight
 	s.lru = nil
 	return true
 }

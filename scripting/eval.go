@@ -66,16 +66,13 @@ func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 	if _, err := numkeys(c); err != nil {
 		return err
 	}
-	var sha [2 * sha1.Size]byte
-	shaOf(&sha, c.Args[1])
-	s := r.scripts.get(sha[:])
-	if s == nil {
-		var err error
-		if s, err = r.compile(string(sha[:]), c.Args[1], r.Limits.MaxSource); err != nil {
-			return err
-		}
+	s, cached, err := r.scriptOf(c.Args[1])
+	if err != nil {
+		return err
+	}
+	if !cached {
 		s.sender = r.userOf(c)
-		r.scripts.add(s, true)
+		r.scripts.addEvictable(s, r.Limits.compileMemory())
 		r.covered.add(s)
 	}
 	return r.runScript(c, s, readOnly)

@@ -3,11 +3,7 @@ package scripting
 // The flags of EVAL, EVALSHA, FCALL and their relatives depend on what the script declares: a call of a
 // no-writes script is a read.
 
-import (
-	"bytes"
-
-	"github.com/evald/evald/engine/command"
-)
+import "github.com/evald/evald/engine/command"
 
 // ofCall returns the flags of a command for a call that runs a script with the flags f. A script without a
 // shebang leaves them as they are: each of its calls is checked by itself.
@@ -31,10 +27,11 @@ func (f scriptFlags) ofCall(flags command.Flags) command.Flags {
 // the script cannot be found or parsed.
 
 func (r *Runtime) evalFlags(s *command.Spec, args [][]byte) command.Flags {
-	if !bytes.HasPrefix(args[1], []byte("#!")) {
+	shebang := len(args[1]) - bodyLength(args[1])
+	if shebang == 0 {
 		return s.Flags
 	}
-	l, _, err := parseScript(string(args[1]))
+	l, _, err := parseScript(string(args[1][:shebang+1]))
 	if err != nil {
 		return s.Flags
 	}

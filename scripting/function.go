@@ -187,8 +187,9 @@ func (ld *loader) functionLoad(c *command.Ctx) error {
 		replace = true
 	}
 	var names []string
-	err := ld.editDurably(func() (_ []string, err error) {
-		if names, err = ld.addReceived([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
+	sources := []string{string(c.Args[len(c.Args)-1])}
+	err := ld.editWith(ld.compileAhead(sources, replace), func() (_ []string, err error) {
+		if names, err = ld.addReceived(sources, replace); err == nil {
 			ld.libs.journal.loaded = names[:1]
 		}
 		return names, err
@@ -304,7 +305,7 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 	for i, code := range codes {
 		sources[i] = string(code)
 	}
-	err = ld.editDurably(func() (changed []string, _ error) {
+	err = ld.editWith(ld.compileAhead(sources, flush || replace), func() (changed []string, _ error) {
 		if flush {
 			changed = ld.libs.removeAll(ld.ownLibraries())
 		}

@@ -2,10 +2,33 @@ package scripting
 
 // Functions with the flag check-keys or run-as-owner, whose keys must be those that their headers declare. Options.KeyChecks reads these.
 
-import "github.com/evald/evald/engine/command"
+import (
+	"strings"
+
+	"github.com/evald/evald/engine/command"
+)
+
+// KeyChecks returns a check of the calls of each named function of a library: those with the flag check-keys, and then the other
+// ones that run as their owner.
+type KeyChecks = func(flagged, owned []string) ([]func(user string, keys, args [][]byte) error, error)
+
+// Reading headers needs a syntax tree.
+const (
+	treeBytesPerStep = 64        // about, for each step that the compiler has taken
+	minTreeMemory    = 256 << 20 // is allowed even if script-max-memory is less. That is enough for over 1 MB of real code
+)
+
+// readHeadersAhead reads the headers of a library that seems to need them, while other units run. It returns nil if it has not.
+func (ld *loader) readHeadersAhead(source string) (read KeyChecks) {
+	if ld.opt.KeyChecks != nil && len(source) >= largeSource &&
+		(strings.Contains(source, "check-keys") || strings.Contains(source, "run-as-owner")) {
+		ld.host.inBackground(func() { read = ld.opt.KeyChecks(source) })
+	}
+	return read
+}
 
 // compileKeyChecks gives each flagged function of a library its check, or refuses the library.
-func (ld *loader) compileKeyChecks(lib *library) error {
+func (ld *loader) compileKeyChecks(lib *library, c compiledLibrary) error {
 	const prefix = "ERR Error registering functions: ERR "
 	for _, cmd := range lib.commands {
 		if cmd.flags&flagCheckKeys != 0 {
@@ -23,12 +46,18 @@ func (ld *loader) compileKeyChecks(lib *library) error {
 	if len(flagged)+len(owned) == 0 || ld.opt.KeyChecks == nil {
 		return nil
 	}
+	if c.headersErr != nil {
+		return c.headersErr
+	}
+	if c.keyChecks == nil {
+		c.keyChecks = ld.opt.KeyChecks(lib.source)
+	}
 	all := append(flagged, owned...)
 	names := make([]string, len(all))
 	for i, f := range all {
 		names[i] = f.name
 	}
-	checks, err := ld.opt.KeyChecks(lib.source, names[:len(flagged)], names[len(flagged):])
+	checks, err := c.keyChecks(names[:len(flagged)], names[len(flagged):])
 	if err != nil {
 		return command.Error(oneLine(prefix + err.Error()))
 	}

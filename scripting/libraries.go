@@ -183,7 +183,7 @@ func (ld *loader) edit(change func() error) error {
 	j, done := journal{libraries: map[string]*library{}, versions: map[string][]*version{}}, false
 	ld.libs.journal = j
 	defer func() {
-		ld.libs.journal, ld.stored = journal{}, nil
+		ld.libs.journal, ld.stored, ld.compiled = journal{}, nil, nil
 		if !done {
 			ld.libs.revert(j)
 		}

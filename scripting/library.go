@@ -129,7 +129,19 @@ type loadLimits struct {
 // limits returns the limits for a new library.
 func (ld *loader) limits() loadLimits {
 	cpu := cmp.Or(time.Duration(ld.settings.MaxLoad), loadTimeout)
-	return loadLimits{cpu: cpu, memory: ld.settings.MaxMemory, source: ld.settings.MaxSource}
+	limits := loadLimits{cpu: cpu, memory: ld.settings.MaxMemory, source: ld.settings.MaxSource}
+	if ld.opt.KS.Replaying || ld.opt.Env.Loading { // it comes from a primary or an RDB file
+		limits.source = anySource
+	}
+	return limits
+}
+
+// limitsOf returns the limits for a source that is to become the named library.
+func (ld *loader) limitsOf(name, src string) loadLimits {
+	if isFromFile(src) || ld.libs.known(name, src) != nil {
+		return ld.limits().accepted()
+	}
+	return ld.limits()
 }
 
 // accepted returns the limits for a library that was accepted earlier. It loads again even if the settings
@@ -145,9 +157,9 @@ func (l loadLimits) accepted() loadLimits {
 // loadLibrary compiles a library and runs its code, which registers its functions. redis.require finds other
 // libraries in libs. After an error only the field needs of the result is valid.
 func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*library, error) {
-	lib, err := ld.compileLibrary(src, limits.source)
-	if err != nil {
-		return lib, err
+	lib, compiled := ld.compileLibrary(src, limits.source)
+	if compiled.err != nil {
+		return lib, compiled.err
 	}
 	ld.loading, ld.resolving = lib, libs
 	defer func() { ld.loading, ld.resolving, lib.names = nil, nil, nil }()
@@ -175,7 +187,7 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if e := ld.state.RunIn(ld.loadEnv, lib.proto, loaded); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + ld.errorMessage(e)))
 	}
-	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode(), ld.compileKeyChecks(lib)); err != nil {
+	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode(), ld.compileKeyChecks(lib, compiled)); err != nil {
 		return lib, err
 	}
 	if limits.source != anySource && !ld.libs.keepers.Admits(lib.keeper) {
@@ -193,24 +205,12 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 }
 
 // compileLibrary returns a library whose code has not run yet.
-func (ld *loader) compileLibrary(src string, longest int) (*library, error) {
-	lib := &library{source: src}
-	name, body, err := parseLibrary(src)
-	if err != nil {
-		return lib, err
+func (ld *loader) compileLibrary(src string, longest int) (*library, compiledLibrary) {
+	c, ok := ld.compiled[src]
+	if !ok {
+		c = ld.compileSource(src, longest, false)
 	}
-	if strings.Contains(body, "register_module") {
-		ld.modules.api.Open()
-	}
-	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
-		ld.callbacks.openEvents()
-	}
-	proto, err := ld.host.parse(body, libraryChunk, longest)
-	if err != nil {
-		return lib, command.Error("ERR Error compiling function: " + err.Error())
-	}
-	lib.name, lib.proto = name, proto
-	return lib, nil
+	return &library{name: c.name, source: src, proto: c.proto}, c
 }
 
 // adopt gives the functions of a library, whose code has just run, the full globals. It also finds out

@@ -28,10 +28,11 @@ type loader struct {
 	deploysFiles bool         // the running edit does
 
 	// The state of a load.
-	stored    map[string]string // sources by name that are yet to be loaded
-	halted    []string          // libraries that wait for one that they require
-	resolving *libraries        // in which redis.require finds others
-	inCommand bool              // it is part of a unit that can wait for a suspended one
+	stored    map[string]string          // sources by name that are yet to be loaded
+	compiled  map[string]compiledLibrary // by source: what was compiled ahead of the edit
+	halted    []string                   // libraries that wait for one that they require
+	resolving *libraries                 // in which redis.require finds others
+	inCommand bool                       // it is part of a unit that can wait for a suspended one
 
 	// The pattern library.
 	bundled      bundled
@@ -41,7 +42,8 @@ type loader struct {
 
 // loaderHost is what a loader needs from the Runtime.
 type loaderHost interface {
-	parse(body, chunk string, longest int) (*lua.Proto, error)
+	parse(body, chunk string, longest int, preemptible bool) (p *lua.Proto, steps int64, err error)
+	inBackground(work func())
 	distributed() bool
 	// callCustom and account become the handlers of a library's commands.
 	callCustom(c *command.Ctx, cmd *customCommand) error
@@ -129,10 +131,10 @@ func (ld *loader) addSources(sources []string, replace bool) (names []string, er
 		ld.libs.remove(name)
 	}
 	l := loadBatch{loader: ld, limits: func(name string) loadLimits {
-		if given[name] == "" || isFromFile(given[name]) || ld.libs.known(name, given[name]) != nil {
+		if given[name] == "" {
 			return ld.limits().accepted()
 		}
-		return ld.limits()
+		return ld.limitsOf(name, given[name])
 	}}
 	for _, name := range all {
 		l.load(name)

@@ -253,13 +253,9 @@ func (r *Runtime) scriptDeploy(c *command.Ctx) error {
 		if !luasource.ValidName(string(pair[0])) {
 			return errScriptName
 		}
-		var sha [2 * sha1.Size]byte
-		shaOf(&sha, pair[1])
-		if compiled[i] = r.scripts.bySHA[string(sha[:])]; compiled[i] == nil {
-			var err error
-			if compiled[i], err = r.compile(string(sha[:]), pair[1], r.Limits.MaxSource); err != nil {
-				return command.Error(err.Error() + " (script " + string(pair[0]) + ")")
-			}
+		var err error
+		if compiled[i], _, err = r.scriptOf(pair[1]); err != nil {
+			return command.Error(err.Error() + " (script " + string(pair[0]) + ")")
 		}
 	}
 	if c.Env.RefuseWrites != nil {

@@ -45,12 +45,12 @@ func (s *scriptSource) SetRow(name, value []byte) {
 		s.scripts.pin(known)
 		return
 	}
-	sc, err := (*Runtime)(s).compile(sha, value, anySource)
+	sc, err := (*Runtime)(s).storedScript(sha, value)
 	if err != nil {
 		s.scripts.aside[sha] = err
 		return
 	}
-	s.scripts.add(sc, false)
+	s.scripts.add(sc)
 }
 
 // DropRow forgets a script after SCRIPT FLUSH on another node.

@@ -1,10 +1,6 @@
 package scripting
 
 import (
-	"errors"
-	"fmt"
-	"math"
-
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/namedrow"
@@ -34,9 +30,8 @@ type Options struct {
 	Ran func(waits *delay.Stats, began, nanos int64)
 	// Caller describes a client for SCRIPT ERRORS. It may be nil.
 	Caller func(c command.Client) (user, addr, name string)
-	// KeyChecks returns a check of the calls of each named function of a library: those with the flag check-keys, and then the other
-	// ones that run as their owner. If it is nil, the former load but do not run.
-	KeyChecks func(source string, flagged, owned []string) ([]func(user string, keys, args [][]byte) error, error)
+	// KeyChecks reads the headers of a library, on any goroutine. If it is nil, functions with the flag check-keys load but do not run.
+	KeyChecks func(source string) KeyChecks
 	// Zones has the time zone data. nil stands for the built-in data.
 	Zones *calendar.Active
 	// Version is REDIS_VERSION, Redis's level of compatibility, such as "7.4.2".
@@ -74,6 +69,11 @@ type Options struct {
 	// every script runs alone.
 	Waiting func(wait int, short bool) bool
 	Beside  func()
+	// Compiling, if set, is called now and then while a source is compiled outside of a run. It may serve other clients, or raise
+	// engine.Conflict.
+	Compiling func()
+	// CompileInBackground, if set, runs work on another goroutine, and calls Compiling until it has returned.
+	CompileInBackground func(work func())
 	// Outranked, if set, reports whether a suspended or waiting slow script has the right to run before the running one.
 	Outranked func() bool
 	// WhileBusy is called between the slices of a script that has run for longer than BusyAfter. The server
@@ -201,44 +201,6 @@ func (v *replyStrings) intern(s *lua.State) {
 	v.ignore = s.Intern("ignore_error_stats_update")
 	v.double, v.bigNumber, v.verbatim = s.Intern("double"), s.Intern("big_number"), s.Intern("verbatim_string")
 	v.str, v.format, v.mapField, v.set = s.Intern("string"), s.Intern("format"), s.Intern("map"), s.Intern("set")
-}
-
-// anySource accepts a source of any length. It is for sources that were accepted before, and for the server's
-// own.
-const anySource = math.MaxInt
-
-// libraryChunk is the chunk name of every library.
-const libraryChunk = "@user_function"
-
-// parse compiles a source that may have up to longest bytes.
-func (r *Runtime) parse(body, chunk string, longest int) (*lua.Proto, error) {
-	r.state.SetMaxSource(longest)
-	defer r.state.SetMaxSource(r.Limits.MaxSource) // for loadstring
-	p, err := r.state.Load(body, chunk)
-	if errors.Is(err, lua.ErrTooLarge) {
-		return nil, fmt.Errorf("%w: it exceeds lua-max-script-size (%d bytes)", err, longest)
-	}
-	if err == nil && chunk == libraryChunk {
-		p.MarkLibrary()
-	}
-	if err == nil && r.covering {
-		p.Cover()
-	}
-	return p, err
-}
-
-// compile makes a script from a source that may have up to longest bytes. The error is a reply.
-func (r *Runtime) compile(sha string, src []byte, longest int) (*script, error) {
-	s := &script{sha: sha, source: string(src)}
-	var body string
-	var err error
-	if s.limits, body, err = parseScript(s.source); err != nil {
-		return nil, err
-	}
-	if s.proto, err = r.parse(body, "@user_script", longest); err != nil {
-		return nil, command.Error("ERR Error compiling script (new function): " + err.Error())
-	}
-	return s, nil
 }
 
 // kill asks the running script or function to stop. It is called on the loop, from inside WhileBusy. force

@@ -2,11 +2,7 @@ package scripting
 
 // The command SCRIPT.
 
-import (
-	"crypto/sha1"
-
-	"github.com/evald/evald/engine/command"
-)
+import "github.com/evald/evald/engine/command"
 
 func (r *Runtime) scriptSubcommands() []command.Spec {
 	return []command.Spec{
@@ -83,18 +79,13 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 
 // scriptLoad compiles a script and keeps it, also over a restart.
 func (r *Runtime) scriptLoad(c *command.Ctx) error {
-	var sha [2 * sha1.Size]byte
-	shaOf(&sha, c.Args[2])
-	s := r.scripts.get(sha[:])
-	if s == nil {
-		var err error
-		if s, err = r.compile(string(sha[:]), c.Args[2], r.Limits.MaxSource); err != nil {
-			return err
-		}
+	s, _, err := r.scriptOf(c.Args[2])
+	if err != nil {
+		return err
 	}
 	r.keepScript(s)
-	r.useScript(sha[:])
-	c.Reply.Bulk(sha[:])
+	r.useScript([]byte(s.sha))
+	c.Reply.BulkString(s.sha)
 	return nil
 }
 
@@ -102,7 +93,7 @@ func (r *Runtime) scriptLoad(c *command.Ctx) error {
 func (r *Runtime) keepScript(s *script) {
 	if known := r.scripts.bySHA[s.sha]; known == nil {
 		r.touchScript(s.sha)
-		r.scripts.add(s, false)
+		r.scripts.add(s)
 		r.covered.add(s)
 		r.tellLoaded(s.sha, s.source)
 	} else if r.scripts.pin(known) {

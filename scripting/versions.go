@@ -259,7 +259,8 @@ func (ld *loader) functionRollback(c *command.Ctx) error {
 			return command.Error("ERR Version " + strconv.Itoa(current.before) + " of library '" + name + "' is no longer retained")
 		}
 	}
-	err := ld.editDurably(func() ([]string, error) { return ld.addLibraries([]string{target.source}, true) })
+	sources := []string{target.source}
+	err := ld.editWith(ld.compileAhead(sources, true), func() ([]string, error) { return ld.addLibraries(sources, true) })
 	if err != nil {
 		return err
 	}

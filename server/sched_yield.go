@@ -1,6 +1,7 @@
 package server
 
 import (
+	"runtime"
 	"time"
 
 	"github.com/evald/evald/engine"
@@ -35,6 +36,36 @@ func (s *Server) yieldPoint() {
 	}
 	if now := s.env.Nanotime(); s.yieldIsDue(now, s.scripts.Limits.AsideAfter) && s.mayPreempt() {
 		s.preemptUnit(now, 0, s.nestedTurn)
+	}
+}
+
+// yieldInCompiler is yieldPoint for the compiler of Lua. Like a script, it can also be preempted inside a transaction.
+func (s *Server) yieldInCompiler() {
+	if s.running.follows {
+		s.yieldToReaders()
+		return
+	}
+	x, now := &s.ctx, s.env.Nanotime()
+	if s.mayNest() && x.Spec.Group == command.GroupScripting && s.yieldIsDue(now, s.scripts.Limits.AsideAfter) {
+		s.ks.TrackReads() // EXEC has done that, and another command has not read its keys yet
+		s.preemptUnit(now, 0, s.nestedTurn)
+	}
+}
+
+// compileInBackground implements scripting.Options.CompileInBackground. If it raises engine.Conflict, work continues.
+func (s *Server) compileInBackground(work func()) {
+	done := make(chan any, 1)
+	go func() {
+		defer func() { done <- recover() }()
+		work()
+	}()
+	for len(done) == 0 {
+		s.yieldInCompiler()
+		runtime.Gosched()
+		s.yieldCPU()
+	}
+	if p := <-done; p != nil {
+		panic(p) // the loop contains it
 	}
 }
 
@@ -130,7 +161,11 @@ func (s *Server) mayPreempt() bool { return s.isClientCommand() && s.ctx.Spec.Fl
 
 // isClientCommand reports whether a client's own command is running, outside a transaction, and a nested turn is possible.
 func (s *Server) isClientCommand() bool {
-	x, c := &s.ctx, s.running.client
-	return s.config.ScriptConcurrency && c != nil && x.Client == c && x.Mode == command.FromClient && x.Spec != s.specs.exec &&
-		!s.waits.serving && s.busy.depth == 0 && s.preempt.depth < maxNesting
+	return s.mayNest() && s.ctx.Mode == command.FromClient && s.ctx.Spec != s.specs.exec
+}
+
+// mayNest reports whether a client's command is running, and a nested turn is possible.
+func (s *Server) mayNest() bool {
+	c := s.running.client
+	return s.config.ScriptConcurrency && c != nil && s.ctx.Client == c && !s.waits.serving && s.busy.depth == 0 && s.preempt.depth < maxNesting
 }

@@ -36,11 +36,12 @@ func (s *Server) openScripting() {
 		Warn:          s.opts.Log.Warn,
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
-		KeyChecks:     keycheck.Compile,
+		KeyChecks:     keycheck.Read,
 		Slow:          s.slow.traceRun,
 		Ran:           s.scriptRan,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
+		Compiling:     s.yieldInCompiler,
 		Outranked:     s.outranked,
 		WhileBusy:     s.whileBusy,
 		Mark:          func() int { return s.pushes.list.len() },
@@ -57,6 +58,8 @@ func (s *Server) openScripting() {
 		CallbackBegins: s.callbacks.begins,
 		CallbackEnded:  s.callbacks.ended,
 		RunsAs:         s.callbacks.runsAs,
+
+		CompileInBackground: s.compileInBackground,
 
 		ReplicatesCommands: s.repl.NeedsCommands,
 		DeclareParameters:  s.config.Declare,

@@ -4,17 +4,18 @@ package lua
 
 import "math"
 
-func (fs *funcState) pc() int { return len(fs.p.code) }
+func (fs *funcState) pc() int { return fs.emitted.n }
 
-func (fs *funcState) code(e *expr) *instruction { return &fs.p.code[e.info] }
+func (fs *funcState) code(e *expr) *instruction { return fs.emitted.at(e.info) }
 
 func (fs *funcState) emit(i instruction) int { return fs.emitLine(i, fs.lex.lastLine) }
 
 func (fs *funcState) emitLine(i instruction, line int) int {
 	fs.dischargeJumps()
-	fs.p.code = append(fs.p.code, i)
-	fs.p.lines = append(fs.p.lines, int32(line))
-	return len(fs.p.code) - 1
+	fs.lex.spend(1, instructionBytes)
+	fs.emitted.add(i)
+	fs.setLine(line)
+	return fs.pc() - 1
 }
 
 func (fs *funcState) emitABC(op, a, b, c int) int { return fs.emit(makeABC(op, a, b, c)) }
@@ -23,14 +24,12 @@ func (fs *funcState) emitABx(op, a, bx int) int { return fs.emit(makeABx(op, a, 
 
 func (fs *funcState) emitAsBx(op, a, sbx int) int { return fs.emit(makeABx(op, a, sbx+offsetBx)) }
 
-func (fs *funcState) fixLine(line int) { fs.p.lines[len(fs.p.lines)-1] = int32(line) }
-
 func (fs *funcState) emitReturn(first, n int) { fs.emitABC(opReturn, first, n+1, 0) }
 
 // loadNil sets n registers to nil.
 func (fs *funcState) loadNil(from, n int) {
 	if fs.pc() > fs.lastTarget && fs.pc() > 0 {
-		if prev := &fs.p.code[fs.pc()-1]; prev.op() == opLoadNil {
+		if prev := fs.emitted.at(fs.pc() - 1); prev.op() == opLoadNil {
 			first, last := prev.a(), prev.b()
 			if first <= from && from <= last+1 {
 				if from+n-1 > last {
@@ -74,6 +73,7 @@ func (fs *funcState) addConstant(v Value) int {
 	if len(fs.p.k) > maxConstantIndex {
 		fs.lex.fail("constant table overflow", tokenNone)
 	}
+	fs.lex.spend(0, constantBytes)
 	fs.p.k = append(fs.p.k, v)
 	return len(fs.p.k) - 1
 }
@@ -310,9 +310,7 @@ func (fs *funcState) invertJump(e *expr) {
 func (fs *funcState) jumpOn(e *expr, cond int) int {
 	if e.kind == exprRelocatable {
 		if i := *fs.code(e); i.op() == opNot {
-			last := len(fs.p.code) - 1
-			fs.p.code = fs.p.code[:last]
-			fs.p.lines = fs.p.lines[:last]
+			fs.dropLast()
 			return fs.condJump(opTest, i.b(), 0, 1-cond)
 		}
 	}

@@ -127,10 +127,11 @@ func (ps *parser) subExpression(e *expr, limit int) int {
 		ps.simpleExpression(e)
 	}
 	op := binaryOperator(ps.token.kind)
+	var right expr // inside the loop, Go would allocate it
 	for op != noBinary && binaryPriorities[op].left > limit {
 		ps.next()
 		ps.fs.infix(op, e)
-		var right expr
+		right = expr{}
 		next := ps.subExpression(&right, binaryPriorities[op].right)
 		ps.fs.postfix(op, e, &right)
 		op = next
@@ -218,18 +219,18 @@ func (ps *parser) primary(e *expr) {
 	default:
 		ps.failHere("unexpected symbol")
 	}
+	var key expr // inside the loop, Go would allocate it
 	for {
+		key = expr{}
 		switch ps.token.kind {
 		case '.':
 			ps.field(e)
 		case '[':
-			var key expr
 			fs.toAnyRegister(e)
 			ps.bracketKey(&key)
 			fs.indexed(e, &key)
 		case ':':
 			ps.next()
-			var key expr
 			ps.stringConstant(&key, ps.name())
 			fs.self(e, &key)
 			ps.arguments(e)
@@ -292,7 +293,7 @@ func (ps *parser) arguments(f *expr) {
 		n = fs.freeReg - (base + 1)
 	}
 	f.init(exprCall, fs.emitABC(opCall, base, n+1, 2))
-	fs.fixLine(line)
+	fs.setLine(line)
 	fs.freeReg = base + 1
 }
 
@@ -331,8 +332,8 @@ func (ps *parser) constructor(e *expr) {
 	}
 	ps.expectClosing('}', '{', line)
 	fs.lastItem(&cs)
-	fs.p.code[pc].setB(floatByte(cs.numArr))
-	fs.p.code[pc].setC(floatByte(cs.numHash))
+	fs.emitted.at(pc).setB(floatByte(cs.numArr))
+	fs.emitted.at(pc).setC(floatByte(cs.numHash))
 }
 
 func (ps *parser) recordField(cs *constructorState) {

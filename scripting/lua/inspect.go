@@ -103,7 +103,6 @@ func (c *Call) Load(text, chunk string) (f Value, err error) {
 	if err != nil {
 		return Nil, err
 	}
-	c.s.charge(int64(p.Size()))
 	return newClosure(c.s, p, c.t.env).value(), nil
 }
 

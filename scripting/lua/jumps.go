@@ -26,12 +26,13 @@ func (fs *funcState) fixJump(pc, target int) {
 	if offset < -offsetBx || offset > offsetBx {
 		fs.lex.failHere("control structure too long")
 	}
-	fs.p.code[pc].setSBx(offset)
+	fs.emitted.at(pc).setSBx(offset)
 }
 
 // nextJump returns the jump after pc in its list.
 func (fs *funcState) nextJump(pc int) int {
-	offset := fs.p.code[pc].sbx()
+	fs.lex.spend(1, 0)
+	offset := fs.emitted.at(pc).sbx()
 	if offset == noJump {
 		return noJump
 	}
@@ -40,10 +41,10 @@ func (fs *funcState) nextJump(pc int) int {
 
 // jumpControl returns the instruction that decides whether the jump at pc is taken.
 func (fs *funcState) jumpControl(pc int) *instruction {
-	if pc >= 1 && isTest(fs.p.code[pc-1].op()) {
-		return &fs.p.code[pc-1]
+	if pc >= 1 && isTest(fs.emitted.at(pc-1).op()) {
+		return fs.emitted.at(pc - 1)
 	}
-	return &fs.p.code[pc]
+	return fs.emitted.at(pc)
 }
 
 // needsValue reports whether a jump in the list leaves no value in a register.

@@ -87,7 +87,8 @@ type lexer struct {
 	buffer   []byte // text of the token being read
 	strings  map[string]*String
 	names    map[string]*String // of the state, shared by all chunks
-	work     func(n int)        // draws steps
+	pause    int                // the pos at which advance reports its work, or the end of source
+	metering
 }
 
 // syntaxError is the panic value of the lexer, the parser and the code generator.
@@ -103,9 +104,14 @@ func (l *lexer) open() {
 }
 
 func (l *lexer) advance() {
-	if l.pos >= len(l.source) {
-		l.current = endOfSource
-		return
+	if l.pos >= l.pause {
+		if l.pos >= len(l.source) {
+			l.current = endOfSource
+			return
+		}
+		if l.pause = min(l.pos+sourcePiece, len(l.source)); l.pos > 0 {
+			l.spend(sourcePiece/4, 0)
+		}
 	}
 	l.current = int(l.source[l.pos])
 	l.pos++
@@ -120,6 +126,11 @@ func (l *lexer) offset() int {
 }
 
 func (l *lexer) save() {
+	if n := len(l.buffer); n == cap(l.buffer) && n >= sourcePiece { // append would leave five times the token as garbage
+		more := min(n, len(l.source)-l.offset())
+		l.spend(n/64, more)
+		l.buffer = append(make([]byte, 0, n+more), l.buffer...)
+	}
 	l.buffer = append(l.buffer, byte(l.current))
 	l.advance()
 }
@@ -166,7 +177,7 @@ func (l *lexer) next() {
 		l.ahead.kind = tokenEOF
 		return
 	}
-	l.work(5)
+	l.spend(tokenSteps, 0)
 	l.token.kind = l.scan(&l.token)
 }
 
@@ -184,6 +195,7 @@ func (l *lexer) intern(text []byte) *String {
 	if s, ok := l.strings[string(text)]; ok {
 		return s
 	}
+	l.spend(0, internedBytes+len(text))
 	s := newString(string(text))
 	s.hashOf()
 	l.strings[s.str()] = s

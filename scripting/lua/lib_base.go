@@ -319,7 +319,6 @@ func (c *Call) load(text, chunk string) int {
 	if err != nil {
 		return c.Return2(Nil, c.NewText(err.Error()))
 	}
-	c.s.charge(int64(p.Size()))
 	f := newClosure(c.s, p, c.t.env)
 	return c.Return1(f.value())
 }

@@ -19,10 +19,10 @@ func (p *Proto) SetListing(listing *Proto) {
 }
 
 func (p *Proto) row(pc int) int {
-	if pc < 0 || pc >= len(p.rows) {
+	if pc < 0 || pc >= len(p.code) || p.rows == nil {
 		return p.line(pc)
 	}
-	return int(p.rows[pc])
+	return p.rows.line(pc)
 }
 
 // Row is Line in the listing; see SetListing.

@@ -28,20 +28,37 @@ type parser struct {
 
 // Load compiles source. chunk is its name for messages: @name and =name show as name, anything else as source
 // text. The error is a *SyntaxError or ErrTooLarge.
-func (s *State) Load(source, chunk string) (*Proto, error) { return s.compile(source, chunk, 0) }
-
-// compile is Load for a caller that has some levels of nesting in use already.
-func (s *State) compile(source, chunk string, levels int) (p *Proto, err error) {
+func (s *State) Load(source, chunk string) (*Proto, error) {
 	if len(source) > s.maxSource {
 		return nil, ErrTooLarge
 	}
+	return s.parse(source, chunk, 0, nil)
+}
+
+// LoadMetered is Load for a source of any length. It returns the error of m if that stops it.
+func (s *State) LoadMetered(source, chunk string, m Meter) (*Proto, error) {
+	return s.parse(source, chunk, 0, m)
+}
+
+// compile is Load for the running script, which pays for it and has some levels of nesting in use already.
+func (s *State) compile(source, chunk string, levels int) (*Proto, error) {
+	if len(source) > s.maxSource {
+		return nil, ErrTooLarge
+	}
+	return s.parse(source, chunk, levels, s.chargeRun)
+}
+
+func (s *State) parse(source, chunk string, levels int, m Meter) (p *Proto, err error) {
 	ps := &parser{source: chunk, levels: levels}
-	ps.lexer = lexer{source: source, chunk: shortSource(chunk), strings: make(map[string]*String), names: s.names, work: s.work}
+	ps.lexer = lexer{source: source, chunk: shortSource(chunk), strings: make(map[string]*String), names: s.names}
+	ps.meter = m
 	defer func() {
 		if p == nil {
 			switch e := recover().(type) {
 			case syntaxError:
 				err = &SyntaxError{e.text, e.offset}
+			case meterError:
+				err = e.err
 			default: // the run is being stopped, or the host rolls it back
 				panic(e)
 			}
@@ -54,6 +71,7 @@ func (s *State) compile(source, chunk string, levels int) (p *Proto, err error) 
 	ps.chunk()
 	ps.check(tokenEOF)
 	ps.closeFunction()
+	ps.report()
 	return fs.p, nil
 }
 
@@ -341,12 +359,12 @@ func (ps *parser) forBody(base, line, numVars int, numeric bool) {
 	fs.patchToHere(prep)
 	if numeric {
 		end := fs.emitAsBx(opForLoop, base, noJump)
-		fs.fixLine(line)
+		fs.setLine(line)
 		fs.patchList(end, prep+1)
 		return
 	}
 	fs.emitABC(opTForLoop, base, 0, numVars)
-	fs.fixLine(line)
+	fs.setLine(line)
 	fs.patchList(fs.jump(), prep+1)
 }
 
@@ -364,7 +382,7 @@ func (ps *parser) functionStatement(line int) {
 	}
 	ps.functionBody(&body, method, line)
 	ps.fs.storeVariable(&target, &body)
-	ps.fs.fixLine(line)
+	ps.fs.setLine(line)
 }
 
 func (ps *parser) localFunction() {
@@ -411,7 +429,7 @@ func (ps *parser) returnStatement() {
 	if e.hasMultipleResults() {
 		fs.setMultipleResults(&e)
 		if e.kind == exprCall && n == 1 {
-			fs.p.code[e.info].setOp(opTailCall)
+			fs.emitted.at(e.info).setOp(opTailCall)
 		}
 		fs.emitReturn(fs.numActive, multipleResults)
 		return
@@ -434,7 +452,7 @@ func (ps *parser) expressionStatement() {
 	var v target
 	ps.primary(&v.expr)
 	if v.expr.kind == exprCall {
-		ps.fs.p.code[v.expr.info].setC(1) // no results
+		ps.fs.emitted.at(v.expr.info).setC(1) // no results
 		return
 	}
 	ps.assignment(&v, 1)

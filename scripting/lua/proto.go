@@ -19,7 +19,7 @@ type Proto struct {
 	code   []instruction // PUC's instructions, from which error texts get names
 	fast   []uint64      // what the interpreter runs, instruction for instruction; see specialise.go
 	marked []uint64      // fast as it was before Cover, nil without coverage
-	lines  []int32       // line of every instruction
+	lines  lineTable
 	k      []Value
 	protos []*Proto
 	locals []localVar
@@ -42,7 +42,7 @@ type Proto struct {
 	loops   *loops        // nil before a watched loop runs
 	decoded *jit.Function // nil before the compiler needs it
 
-	rows []int32 // row of every instruction; nil before SetListing
+	rows lineTable // nil before SetListing
 }
 
 // How a function takes variable arguments.
@@ -63,10 +63,10 @@ const instructionSize = 8
 func (p *Proto) codeStart() unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(p.fast)) }
 
 func (p *Proto) line(pc int) int {
-	if pc < 0 || pc >= len(p.lines) {
+	if pc < 0 || pc >= len(p.code) {
 		return -1
 	}
-	return int(p.lines[pc])
+	return p.lines.line(pc)
 }
 
 // Source returns the chunk name that the function was loaded with.
@@ -74,8 +74,8 @@ func (p *Proto) Source() string { return p.source }
 
 // Size returns about how many bytes the compiled function takes.
 func (p *Proto) Size() int {
-	n := int(unsafe.Sizeof(*p)) + len(p.code)*(4+instructionSize+4) + len(p.k)*int(valueSize) +
-		len(p.locals)*int(unsafe.Sizeof(localVar{}))
+	n := int(unsafe.Sizeof(*p)) + len(p.code)*(4+instructionSize) + len(p.k)*int(valueSize) +
+		len(p.lines)*int(unsafe.Sizeof(lineRun{})) + len(p.locals)*int(unsafe.Sizeof(localVar{}))
 	for _, v := range p.k {
 		if v.n == tagString {
 			n += v.string().size + int(stringHeader)

@@ -19,7 +19,9 @@ const (
 // funcState is a function being compiled.
 type funcState struct {
 	p          *Proto
+	emitted    codeBuffer // becomes p.code
 	outer      *funcState
+	inner      *funcState // that of the last function inside this one, for the next
 	ps         *parser
 	lex        *lexer
 	numbers    map[float64]int // index of every constant; 0 and -0 are one, as in PUC
@@ -53,12 +55,20 @@ type block struct {
 }
 
 func (ps *parser) openFunction() *funcState {
-	fs := &funcState{
+	ps.spend(functionBytes/16, functionBytes)
+	var fs *funcState
+	if ps.fs != nil && ps.fs.inner != nil {
+		fs = ps.fs.inner
+	} else {
+		fs = new(funcState)
+	}
+	*fs = funcState{
 		p: &Proto{source: ps.source, maxStack: 2}, outer: ps.fs, ps: ps, lex: &ps.lexer,
+		emitted: fs.emitted, inner: fs.inner, upvals: fs.upvals[:0],
 		nilK: -1, trueK: -1, falseK: -1, lastTarget: -1, jumpsHere: noJump,
 	}
 	if fs.outer != nil {
-		fs.p.parent = fs.outer.p
+		fs.p.parent, fs.outer.inner = fs.outer.p, fs
 	}
 	ps.fs = fs
 	return fs
@@ -69,7 +79,8 @@ func (ps *parser) closeFunction() {
 	fs.removeLocals(0)
 	fs.emitReturn(0, 0)
 	fs.p.numUpvalues = uint8(len(fs.upvals))
-	specialise(fs.p)
+	fs.p.code = fs.emitted.take(&ps.metering)
+	specialise(fs.p, &ps.metering)
 	ps.fs = fs.outer
 }
 
@@ -109,6 +120,7 @@ func (fs *funcState) newLocal(name *String, n int) {
 	if len(fs.p.locals) >= math.MaxInt16 {
 		fs.lex.fail("too many local variables", tokenNone)
 	}
+	fs.lex.spend(0, localBytes)
 	fs.active[fs.numActive+n] = len(fs.p.locals)
 	fs.p.locals = append(fs.p.locals, localVar{name: name.str()})
 }
@@ -132,12 +144,14 @@ func (fs *funcState) removeLocals(to int) {
 }
 
 func (fs *funcState) upvalueIndex(name *String, e *expr) int {
+	fs.lex.spend(len(fs.upvals)/8, 0)
 	for i, u := range fs.upvals {
 		if u.kind == e.kind && u.info == e.info {
 			return i
 		}
 	}
 	fs.checkLimit(len(fs.upvals)+1, maxUpvalues, "upvalues")
+	fs.lex.spend(0, localBytes)
 	fs.p.upvals = append(fs.p.upvals, name.str())
 	fs.upvals = append(fs.upvals, upvalueInfo{e.kind, e.info})
 	return len(fs.upvals) - 1
@@ -158,6 +172,7 @@ func (fs *funcState) assignsUpvalue(i int) {
 
 func (fs *funcState) searchLocal(name *String) int {
 	text := name.str()
+	fs.lex.spend(fs.numActive/8, 0)
 	for i := fs.numActive - 1; i >= 0; i-- {
 		if fs.p.locals[fs.active[i]].name == text {
 			return i

@@ -89,10 +89,11 @@ func makeFastWide(op, aux, a, wide int) uint64 {
 func offset(i int) int { return i * int(valueSize) }
 
 // specialise makes p.fast from p.code.
-func specialise(p *Proto) {
+func specialise(p *Proto, m *metering) {
 	p.fast = make([]uint64, len(p.code)+1) // one more, so that the pointer behind the last one is still inside
 	p.leaf, p.class = true, compileScripts
 	for pc := 0; pc < len(p.code); pc++ {
+		m.spend(1, 0)
 		i := p.code[pc]
 		p.fast[pc] = p.specialiseOne(pc, i)
 		switch i.op() {

@@ -24,7 +24,7 @@ type Token struct {
 
 // Tokens calls yield with each token of a source that Load has accepted, up to EndOfSource. It panics on other source.
 func Tokens(source string, yield func(Token)) {
-	l := lexer{source: source, strings: map[string]*String{}, work: func(int) {}}
+	l := lexer{source: source, strings: map[string]*String{}}
 	l.open()
 	for {
 		l.next()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -251,6 +252,20 @@ func TestSyntaxError(t *testing.T) {
 		_, err := syntax.Parse(source, "@x")
 		if e, ok := err.(*lua.SyntaxError); !ok || e.Offset != want {
 			t.Errorf("%s: %+v, want offset %d", source, err, want)
+		}
+	}
+}
+
+// A stack overflow would end the process, and a server walks the libraries that clients load.
+func TestWalkOfAChainNeedsNoDeepStack(t *testing.T) {
+	for _, link := range []string{"+a", ".a", "()", ":a()"} {
+		tree, deepest := syntax.ParseValid("return a"+strings.Repeat(link, 200)), 0
+		syntax.Walk(tree.Main, func(syntax.Node) bool {
+			deepest = max(deepest, runtime.Callers(0, make([]uintptr, 100)))
+			return true
+		})
+		if deepest > 50 {
+			t.Errorf("a chain of %s takes %d frames", link, deepest)
 		}
 	}
 }

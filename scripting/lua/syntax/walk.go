@@ -1,24 +1,45 @@
 package syntax
 
+import "slices"
+
 // Walk calls visit for the nodes below and including n, parents first. It leaves out what is below a node for which visit
 // returns false.
 func Walk(n Node, visit func(Node) bool) {
-	if !visit(n) {
-		return
+	// Lua limits the nesting of all but chains such as a+b+c and a.b().c. Those grow to the left, and would overflow Go's stack.
+	var short [8]Node
+	chain := short[:0]
+	for ; n != nil && visit(n); n = leftOperand(n) {
+		chain = append(chain, n)
 	}
+	for _, n := range slices.Backward(chain) {
+		walkRest(n, visit)
+	}
+}
+
+func leftOperand(n Node) Node {
+	switch n := n.(type) {
+	case *Binary:
+		return n.X
+	case *Index:
+		return n.X
+	case *Call:
+		return n.Func
+	}
+	return nil
+}
+
+// walkRest walks what is below n, except for its leftOperand.
+func walkRest(n Node, visit func(Node) bool) {
 	switch n := n.(type) {
 	case *Function:
 		WalkAll(n.Body, visit)
 	case *Binary:
-		Walk(n.X, visit)
 		Walk(n.Y, visit)
 	case *Unary:
 		Walk(n.X, visit)
 	case *Index:
-		Walk(n.X, visit)
 		Walk(n.Key, visit)
 	case *Call:
-		Walk(n.Func, visit)
 		WalkAll(n.Args, visit)
 	case *Table:
 		for _, f := range n.Fields {

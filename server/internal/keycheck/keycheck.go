@@ -24,11 +24,24 @@ type Check = func(user string, keys, args [][]byte) error
 // maxTemplates bounds the search for overlaps, which compares every pair.
 const maxTemplates = 2000
 
+// Read parses the headers of a library, which is most of the work, and returns Compile for them. Any goroutine may call it.
+func Read(source string) func(flagged, owned []string) ([]Check, error) {
+	headers, bare, unreadable := check.Headers(source)
+	return library{headers, bare, unreadable}.Compile
+}
+
+// library has the results of check.Headers.
+type library struct {
+	headers    []scripts.Header
+	bare       []string
+	unreadable error
+}
+
 // Compile returns a check for each of the named functions of a library: first for those with the flag check-keys, and then for the
 // others that run as their owner. It fails if a header does not fix every key of a flagged function. An owner's function is held to
 // whatever its header declares, and never keeps the library from loading.
-func Compile(source string, flagged, owned []string) ([]Check, error) {
-	headers, bare, unreadable := check.Headers(source)
+func (l library) Compile(flagged, owned []string) ([]Check, error) {
+	headers, bare, unreadable := l.headers, l.bare, l.unreadable
 	if unreadable != nil && len(flagged) > 0 {
 		return nil, fmt.Errorf("the flag 'check-keys' needs the library's headers: line %w", unreadable)
 	}

@@ -15,7 +15,7 @@ func TestKeysAgreeWithClientsAndAreUnambiguous(t *testing.T) {
 	for _, template := range []string{"k:{<a>}:<b>", "k:{<a!>:<b!>}"} {
 		for _, unit := range []string{"string", "integer", "a|b"} {
 			source := "#!lua name=l\n-- @key k=" + template + " (any)\n-- @arg a (caller)\n-- @arg b (" + unit + ")\nredis.register_function('f', f)"
-			checks, err := Compile(source, []string{"f"}, nil)
+			checks, err := Read(source)([]string{"f"}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -41,7 +41,7 @@ func TestKeysAgreeWithClientsAndAreUnambiguous(t *testing.T) {
 }
 
 func TestCheckDoesNotAllocate(t *testing.T) {
-	checks, err := Compile("#!lua name=l\n-- @key k=k:{<a>}:<b> (any)\n-- @arg a (caller)\n-- @arg b (count)\nredis.register_function('f', f)",
+	checks, err := Read("#!lua name=l\n-- @key k=k:{<a>}:<b> (any)\n-- @arg a (caller)\n-- @arg b (count)\nredis.register_function('f', f)")(
 		[]string{"f"}, nil)
 	if err != nil {
 		t.Fatal(err)
