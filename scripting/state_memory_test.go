@@ -216,6 +216,22 @@ func TestOneCallCannotPassTheStateLimit(t *testing.T) {
 	}
 }
 
+func TestLoadedCodeCounts(t *testing.T) {
+	const load = "local function load() return loadstring('return function() local a ' .. ('a = a < a '):rep(1e4) .. 'end')() end "
+	w := newWorld(t)
+	w.r.Limits.MaxMemory = stateLimit
+	w.r.LimitState(stateLimit, 0)
+	for keeps, want := range map[string]string{"t[1]": ":1\r\n", "t[i]": "-" + errMemory} {
+		if got := w.do("EVAL", load+"local t = {} for i = 1, 60 do "+keeps+" = load() end return 1", "0"); !strings.HasPrefix(got, want) {
+			t.Errorf("60 functions in %s = %q, want %q", keeps, got, want)
+		}
+	}
+	w.loadLibraries(fmt.Sprintf(hoardingLibrary, "{}", load+"s[#s + 1] = load()"))
+	if n := w.fill("FCALL", "keep", "0"); n > 60 {
+		t.Errorf("a library keeps %d such functions", n)
+	}
+}
+
 func TestConstantsCountAsState(t *testing.T) {
 	w := newWorld(t)
 	w.r.LimitState(stateLimit, 0)

@@ -100,7 +100,7 @@ func (c *counter) visit(roots []Value, visit func(p unsafe.Pointer)) {
 // reach handles a reference that Adopt has found.
 func (c *counter) reach(p unsafe.Pointer) {
 	switch kind := (*header)(p).kind; {
-	case kind == 0 || kind == tagString || kind == tagInt64:
+	case kind == 0 || kind == tagString || kind == tagInt64 || kind == kindCode:
 	case c.reached != nil:
 		c.reached(p)
 	default:

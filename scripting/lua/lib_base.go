@@ -319,6 +319,7 @@ func (c *Call) load(text, chunk string) int {
 	if err != nil {
 		return c.Return2(Nil, c.NewText(err.Error()))
 	}
+	p.setLoaded(&loadedCode{header{kind: kindCode}, int64(p.Size() + len(text))})
 	f := newClosure(c.s, p, c.t.env)
 	return c.Return1(f.value())
 }

@@ -35,6 +35,22 @@ type counter struct {
 	done           bool                   // ends a visit early
 }
 
+// loadedCode stands for a chunk that a script has compiled. Any of its functions keeps all of it alive, with its source.
+type loadedCode struct {
+	header
+	size int64
+}
+
+// kindCode is the kind of a loadedCode, which is no value.
+const kindCode = maxTag
+
+func (p *Proto) setLoaded(code *loadedCode) {
+	p.loaded = code
+	for _, inner := range p.protos {
+		inner.setLoaded(code)
+	}
+}
+
 // A span is a part of a table or stack.
 type span struct {
 	values []Value
@@ -151,6 +167,8 @@ func (c *counter) object(p unsafe.Pointer) {
 		c.total += stringSize((*String)(p).size)
 	case tagInt64:
 		c.total += int64(boxedSize)
+	case kindCode:
+		c.total += (*loadedCode)(p).size
 	default:
 		c.todo = append(c.todo, p)
 	}
@@ -174,6 +192,7 @@ func (c *counter) walk(p unsafe.Pointer) {
 		f := (*closure)(p)
 		c.total += closureSize + int64(f.nup)*8
 		c.table(f.env)
+		c.object(unsafe.Pointer(f.p.loaded))
 		for i := range int(f.nup) {
 			// Shared upvalues count once per closure: to notice them would take a set.
 			if u := f.upvalue(i); u != nil && !(f.p.variables>>i&1 != 0 && (c.skipsVariables || c.skipsOldState && u.stamp != c.s.stamp)) {

@@ -32,7 +32,8 @@ type Proto struct {
 	vararg      uint8 // of vararg...
 	leaf        bool  // it has no call instruction
 	parent      *Proto
-	main        *closure // of a main function, see mainClosure
+	loaded      *loadedCode // nil unless a script has compiled it
+	main        *closure    // of a main function, see mainClosure
 
 	// These have a bit for each upvalue.
 	assigns   uint64 // the function, or one inside it, assigns to it
