@@ -65,9 +65,8 @@ func (l *SlowLog) Total() int64 { return l.nextID }
 // Trim drops the entries beyond the maximum length.
 func (l *SlowLog) Trim() {
 	if over := len(l.entries) - *l.maxLen; over > 0 {
-		n := copy(l.entries, l.entries[over:])
-		clear(l.entries[n:])
-		l.entries = l.entries[:n]
+		clear(l.entries[:over])
+		l.entries = l.entries[over:] // append moves them now and then, so an entry costs the same in a log of any length
 	}
 }
 
