@@ -62,6 +62,7 @@ func (p Parser) applyLine(u *User, rules []string, where string, wrong *fileErro
 		fmt.Fprintf(wrong, "%s: %v ", where, err)
 	}
 	p.positions = positions{}
+	defer u.dropOverridden()
 	other := false
 	for _, rule := range rules {
 		switch err := p.userRule(u, rule); {

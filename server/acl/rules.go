@@ -76,6 +76,7 @@ func (p Parser) Apply(u *User, rules []string) error {
 		return err
 	}
 	p.positions = positions{}
+	defer u.dropOverridden()
 	for _, rule := range rules {
 		if err := p.userRule(u, rule); err != nil {
 			rule, _, _ = strings.Cut(rule, "\x00") // as C prints it
@@ -315,12 +316,29 @@ func (p Parser) commandRule(sel *Selector, rule string) error {
 	return nil
 }
 
-// addRule keeps the rule for ACL LIST, and removes the rules that it overrides.
-func (sel *Selector) addRule(rule string) {
-	body := rule[1:]
-	below := body + "|"
-	sel.rules = slices.DeleteFunc(sel.rules, func(r string) bool {
-		return r[1:] == body || !strings.HasPrefix(body, "@") && strings.HasPrefix(r[1:], below)
-	})
-	sel.rules = append(sel.rules, rule)
+// addRule keeps the rule for ACL LIST.
+func (sel *Selector) addRule(rule string) { sel.rules = append(sel.rules, rule) }
+
+// dropOverridden must follow a series of rules. It takes one pass for any number of them.
+func (u *User) dropOverridden() {
+	for _, sel := range u.selectors {
+		sel.rules = lastRules(sel.rules)
+	}
+}
+
+// lastRules removes each command rule that a later one overrides: one about the same name, or about the command whose subcommand or
+// first argument it names.
+func lastRules(rules []string) []string {
+	later := map[string]bool{}
+	for i, rule := range slices.Backward(rules) {
+		body := rule[1:]
+		overridden := later[body]
+		for at := 0; at < len(body) && !strings.HasPrefix(body, "@"); at++ {
+			overridden = overridden || body[at] == '|' && later[body[:at]]
+		}
+		if later[body] = true; overridden {
+			rules[i] = ""
+		}
+	}
+	return slices.DeleteFunc(rules, func(rule string) bool { return rule == "" })
 }

@@ -64,6 +64,21 @@ func TestUserReadsItsOwnRules(t *testing.T) {
 	}
 }
 
+func TestRepeatedRulesAreMerged(t *testing.T) {
+	p := parser()
+	for rules, want := range map[string]string{
+		"%R~a ~b %W~a &c &d &c":           "~a ~b resetchannels &c &d -@all",
+		"+get|x +set +get|x +get|y":       "-@all +set +get|x +get|y",
+		"+get|x +@read -get +set -@read":  "-@all -get +set -@read",
+		"+get +get|x (+set|x ~a +set ~a)": "-@all +get +get|x (~a resetchannels -@all +set)",
+		">a >b >a <a":                     "off #" + hashOf("b") + " resetchannels -@all",
+	} {
+		if got := p.user(t, rules).Rules(); !strings.HasSuffix(got, want) {
+			t.Errorf("%s gives %q, want it to end with %q", rules, got, want)
+		}
+	}
+}
+
 // library returns a command as a function library brings it.
 func library(name string) *command.Spec {
 	return &command.Spec{Name: name, Arity: -1, Flags: command.ReadOnly | command.Fast, Group: command.GroupScripting, Since: "1",
