@@ -1,11 +1,13 @@
 package server
 
 import (
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/prefix"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/session"
 )
@@ -22,10 +24,17 @@ type tracker struct {
 	pushes  *outbox
 	running *running
 
-	keys  map[string]map[uint64]struct{} // key to ids of clients
-	bcast map[*conn]struct{}
-	count int // of tracking clients
-	refs  []command.KeyRef
+	keys     map[string]map[uint64]struct{} // key to ids of clients
+	bcast    map[*conn]struct{}
+	prefixes prefix.Index[broadcast] // of the clients in bcast
+	count    int                 // of tracking clients
+	refs     []command.KeyRef
+}
+
+// A broadcast is one prefix of a client in broadcast mode.
+type broadcast struct {
+	c      *conn
+	prefix string
 }
 
 // active reports whether a changed key may need an invalidation.
@@ -38,6 +47,7 @@ func (tr *tracker) stop(c *conn) {
 	delete(tr.bcast, c)
 	for _, p := range c.Tracking.Prefixes {
 		c.usage.names -= nameSize(len(p))
+		tr.prefixes.Remove(p, broadcast{c, p})
 	}
 	c.Tracking = nil
 	tr.count--
@@ -60,6 +70,7 @@ func (tr *tracker) clientTracking(x *command.Ctx) error {
 		}
 		for _, p := range next.Prefixes {
 			c.usage.names += nameSize(len(p))
+			tr.prefixes.Add(p, broadcast{c, p})
 		}
 		if c.Tracking == nil {
 			tr.count++
@@ -131,24 +142,35 @@ func checkTracking(c *conn, t *session.Tracking) error {
 		return command.Error("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
 			"and then re-enabling it with a different mode.")
 	}
-	overlap := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
-	for i, p := range t.Prefixes {
-		if old != nil {
-			for _, q := range old.Prefixes {
-				if overlap(p, q) {
-					return command.Error("ERR Prefix '" + p + "' overlaps with an existing prefix '" + q + "'. " +
-						"Prefixes for a single client must not overlap.")
-				}
-			}
-		}
-		for _, q := range t.Prefixes[i+1:] {
-			if overlap(p, q) {
-				return command.Error("ERR Prefix '" + p + "' overlaps with another provided prefix '" + q + "'. " +
-					"Prefixes for a single client must not overlap.")
-			}
+	if old == nil {
+		return checkPrefixes(nil, t.Prefixes)
+	}
+	return checkPrefixes(old.Prefixes, t.Prefixes)
+}
+
+// checkPrefixes names the first added prefix that overlaps with another.
+func checkPrefixes(existing, added []string) error {
+	overlapping := map[string]bool{}
+	sorted := slices.Concat(existing, added)
+	slices.Sort(sorted) // a prefix precedes all that begin with it
+	for i, shortest := 1, 0; i < len(sorted); i++ {
+		if strings.HasPrefix(sorted[i], sorted[shortest]) {
+			overlapping[sorted[i]], overlapping[sorted[shortest]] = true, true
+		} else {
+			shortest = i
 		}
 	}
-	return nil
+	at := slices.IndexFunc(added, func(p string) bool { return overlapping[p] })
+	if at < 0 {
+		return nil
+	}
+	p, others, which := added[at], existing, "an existing"
+	overlaps := func(q string) bool { return strings.HasPrefix(p, q) || strings.HasPrefix(q, p) }
+	if !slices.ContainsFunc(existing, overlaps) {
+		others, which = added[at+1:], "another provided"
+	}
+	return command.Error("ERR Prefix '" + p + "' overlaps with " + which + " prefix '" + others[slices.IndexFunc(others, overlaps)] + "'. " +
+		"Prefixes for a single client must not overlap.")
 }
 
 func clientCaching(x *command.Ctx) error {
@@ -293,17 +315,9 @@ func (tr *tracker) invalidate(key []byte) {
 			tr.pushes.invalidate(c, key, "")
 		}
 	}
-	if len(tr.bcast) == 0 {
-		return
-	}
-	for _, c := range tr.clients.all {
-		if _, ok := tr.bcast[c]; !ok || c.Tracking.NoLoop && c == tr.running.client {
-			continue
-		}
-		for _, p := range c.Tracking.Prefixes {
-			if strings.HasPrefix(string(key), p) {
-				tr.pushes.invalidate(c, key, p)
-			}
+	for b := range tr.prefixes.Matches(key) {
+		if !b.c.Tracking.NoLoop || b.c != tr.running.client {
+			tr.pushes.invalidate(b.c, key, b.prefix)
 		}
 	}
 }
