@@ -214,7 +214,11 @@ func (t *waits) serve() {
 	t.serving = true
 	for len(t.ready) > 0 {
 		name := t.ready[0]
-		t.ready = t.ready[:copy(t.ready, t.ready[1:])]
+		if len(t.ready) == 1 {
+			t.ready = t.ready[:0] // keeps the array for the next key
+		} else {
+			t.ready = t.ready[1:]
+		}
 		delete(t.isReady, name)
 		if k := t.awaited[name]; k != nil {
 			t.serveKey(k)
