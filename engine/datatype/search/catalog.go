@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/datatype/search/ann"
 	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/engine/prefix"
 )
 
 // The prefixes of stored rows. A name follows.
@@ -42,6 +43,7 @@ type Catalog struct {
 	rows     btree.Map[string, *catalogRow]
 	bytes    int // of rows
 	indexes  []*index
+	covering prefix.Index[*index] // by the outermost prefixes of each, so a key finds an index once
 	cursors  cursors
 	created  int  // indexes so far; it assigns their views
 	turn     int  // of the index that Step serves next
@@ -116,6 +118,9 @@ func (cat *Catalog) put(name string, row *catalogRow) {
 		cat.indexes = slices.DeleteFunc(cat.indexes, func(ix *index) bool { return ix == old.index })
 		if old.index != nil {
 			cat.setGraphs(old.index, false)
+			for _, p := range old.index.outermostPrefixes() {
+				cat.covering.Remove(p, old.index)
+			}
 		}
 	}
 	if row != nil {
@@ -123,6 +128,9 @@ func (cat *Catalog) put(name string, row *catalogRow) {
 		cat.rows.Set(name, row)
 		if row.index != nil {
 			cat.indexes = append(cat.indexes, row.index)
+			for _, p := range row.index.outermostPrefixes() {
+				cat.covering.Add(p, row.index)
+			}
 		}
 	} else if name, ok := strings.CutPrefix(name, indexRow); ok {
 		cat.cursors.closeIndex(name)
@@ -174,18 +182,16 @@ func (cat *Catalog) DropRow(name []byte) { cat.put(string(name), nil) }
 
 // Views implements engine.Observer.
 func (cat *Catalog) Views(key []byte) (views engine.ViewSet) {
-	for _, ix := range cat.indexes {
-		if ix.covers(key) {
-			views |= ix.view
-		}
+	for ix := range cat.covering.Matches(key) {
+		views |= ix.view
 	}
 	return views
 }
 
 // Invalidate implements engine.Observer.
 func (cat *Catalog) Invalidate(key []byte, removed bool) {
-	for _, ix := range cat.indexes {
-		if ix.stopped != nil || !ix.covers(key) {
+	for ix := range cat.covering.Matches(key) {
+		if ix.stopped != nil {
 			continue
 		}
 		if removed { // at once, so that eviction sees the memory that it frees

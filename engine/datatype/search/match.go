@@ -219,14 +219,20 @@ func (n *node) hasTerm(t uint32) bool {
 
 // near reports whether one value of a field has all the words, with at most n.slop others between them.
 func (q *query) near(n *node, words []*node, cell []uint32) bool {
-	var scratch [8]*node
+	scratch := make([]*node, 0, 8)
 	for start := range cell {
-		wanted, skipped := append(scratch[:0], words...), 0
+		wanted, skipped := words, 0
 		for i, t := range cell[start:] {
-			q.tick(len(wanted))
-			at := slices.IndexFunc(wanted, func(w *node) bool { return w.hasTerm(t) })
-			if at == 0 || at > 0 && !n.inOrder {
-				wanted = slices.Delete(wanted, at, at+1)
+			next := wanted
+			if n.inOrder {
+				next = wanted[:1]
+			}
+			q.tick(len(next))
+			if at := slices.IndexFunc(next, func(w *node) bool { return w.hasTerm(t) }); at == 0 {
+				wanted = wanted[1:]
+			} else if at > 0 {
+				scratch = append(scratch[:0], wanted...)
+				wanted = slices.Delete(scratch, at, at+1)
 			} else if i == 0 || t == 0 || skipped == n.slop {
 				break
 			} else {

@@ -226,6 +226,16 @@ func (s *schema) fieldOrSource(name string) *field {
 	return nil
 }
 
+// outermostPrefixes returns the prefixes that do not begin with another one.
+func (s *schema) outermostPrefixes() (list []string) {
+	for _, p := range slices.Sorted(slices.Values(s.prefixes)) {
+		if len(list) == 0 || !strings.HasPrefix(p, list[len(list)-1]) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
 func (s *schema) covers(key []byte) bool {
 	for _, p := range s.prefixes {
 		if len(key) >= len(p) && string(key[:len(p)]) == p {

@@ -60,8 +60,8 @@ func (ix *index) current(set *roaring.Bitmap) bool { return set == ix.all && len
 
 // Preserve implements engine.Observer.
 func (cat *Catalog) Preserve(key []byte) bool {
-	for _, ix := range cat.indexes {
-		if len(ix.snapshots) == 0 || !ix.covers(key) {
+	for ix := range cat.covering.Matches(key) {
+		if len(ix.snapshots) == 0 {
 			continue
 		}
 		for _, s := range ix.snapshots {
