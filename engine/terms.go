@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
+	"github.com/evald/evald/engine/prefix"
 	"github.com/evald/evald/engine/table"
 )
 
@@ -142,10 +143,53 @@ func hasAnyTerm(terms *table.Table, any []Term) (found bool) {
 	return found
 }
 
-func (q *TermQuery) matches(o *moduleObject) bool {
-	terms := o.maps[termsMap]
-	return string(o.header.name()) == q.Type && !hasAnyTerm(terms, q.None) &&
-		!slices.ContainsFunc(q.All, func(group []Term) bool { return !hasAnyTerm(terms, group) })
+// A termGroup tests values for any of its terms. It walks the shorter of the two lists.
+type termGroup struct {
+	terms    []Term
+	exact    map[string]bool // of terms; nil until a value has fewer
+	prefixes prefix.Index[struct{}]
+}
+
+func (g *termGroup) matches(terms *table.Table) (found bool) {
+	const few = 8
+	if len(g.terms) <= max(few, terms.Len()) {
+		return hasAnyTerm(terms, g.terms)
+	}
+	if g.exact == nil {
+		g.exact = map[string]bool{}
+		for _, t := range g.terms {
+			if t.Prefix {
+				g.prefixes.Add(string(t.Text), struct{}{})
+			} else {
+				g.exact[string(t.Text)] = true
+			}
+		}
+	}
+	terms.Walk(0, false, func(term, _ []byte) bool {
+		for range g.prefixes.Matches(term) {
+			found = true
+			return false
+		}
+		found = g.exact[string(term)]
+		return !found
+	})
+	return found
+}
+
+// matcher returns the test of a query for one value.
+func (q *TermQuery) matcher() func(o *moduleObject) bool {
+	none, all := termGroup{terms: q.None}, make([]termGroup, len(q.All))
+	for i, terms := range q.All {
+		all[i].terms = terms
+	}
+	return func(o *moduleObject) bool {
+		terms := o.maps[termsMap]
+		matches := string(o.header.name()) == q.Type && !none.matches(terms)
+		for i := 0; matches && i < len(all); i++ {
+			matches = all[i].matches(terms)
+		}
+		return matches
+	}
 }
 
 // FindByTerms returns the live keys that match, in order, and how many index entries it has visited: those of the group with the
@@ -175,9 +219,10 @@ func (db *DB) FindByTerms(q TermQuery) (keys [][]byte, visited int) {
 		})
 	}
 	slices.Sort(slots)
+	matches := q.matcher()
 	for _, i := range slices.Compact(slots) {
 		o := ks.objects.at(i)
-		if !q.matches(o.v.(*moduleObject)) {
+		if !matches(o.v.(*moduleObject)) {
 			continue
 		}
 		ks.read(ks.byID[o.owner], o.name) // also where a preempted unit has removed or moved it

@@ -77,7 +77,7 @@ func TestTermsAgainstScan(t *testing.T) {
 			if err, loadErr := e.apply(applier), r.stored.Load(loaded); err != nil || loadErr != nil {
 				t.Fatal(err, loadErr)
 			}
-			q := engine.TermQuery{Type: "workload", All: [][]engine.Term{group(3), group(3)}[:rng.IntN(3)], None: group(1)}
+			q := engine.TermQuery{Type: "workload", All: [][]engine.Term{group(3), group(20)}[:rng.IntN(3)], None: group(1)}
 			want := scanForTerms(db, q)
 			matches += len(want)
 			for name, ks := range map[string]*engine.Keyspace{"leader": r.leader, "follower": r.follower, "restart": loaded} {
