@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"github.com/evald/evald/internal/kernel"
 )
@@ -131,10 +132,34 @@ func Combine(dst []byte, op Op, srcs ...[]byte) []byte {
 	}
 	dst = dst[:length]
 	var padded [3][block]byte
+	many := len(srcs) > fewSources && length > block
+	if many {
+		srcs = slices.Clone(srcs)
+	}
 	for at := 0; at < length; at += block {
+		if many {
+			srcs = dropEnded(srcs, at)
+		}
 		combine(dst[at:min(at+block, length)], op, srcs, at, &padded)
 	}
 	return dst
+}
+
+// fewSources is how many strings Combine pads to the full length, which saves it a copy of their list.
+const fewSources = 8
+
+// dropEnded removes the strings that have only zeros left at an offset. The first string has a role of its own and stays. So does one
+// of the others: in every operation, more zeros have no further effect.
+func dropEnded(srcs [][]byte, at int) [][]byte {
+	ended := 0
+	others := slices.DeleteFunc(srcs[1:], func(s []byte) bool {
+		if len(s) > at {
+			return false
+		}
+		ended++
+		return ended > 1
+	})
+	return srcs[:1+len(others)]
 }
 
 // block is how many bytes are combined at once. They stay in the CPU's first cache from one string to the next.

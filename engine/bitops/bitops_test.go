@@ -218,7 +218,7 @@ func TestCombineAgainstBits(t *testing.T) {
 	r := rand.New(rand.NewPCG(10, 10))
 	for round := range 1000 {
 		op := Op(round % 8)
-		srcs := make([][]byte, 1+r.IntN(5))
+		srcs := make([][]byte, 1+r.IntN([]int{5, 2 * fewSources}[round/8%2]))
 		if op == Not {
 			srcs = srcs[:1]
 		}

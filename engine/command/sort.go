@@ -156,26 +156,38 @@ func sortSource(c *Ctx, o *sortArgs, out *items) (isSet bool, err error) {
 		c.DB.Exists(key) // counts the miss
 	case engine.TypeList:
 		l, _ := c.DB.List(key)
-		from := 0
-		if o.desc && o.noSort {
-			from = l.Len() - 1
+		if from, n, reverse := o.span(l.Len()); n > 0 {
+			l.Walk(from, n, reverse, keep)
 		}
-		l.Walk(from, l.Len(), o.desc && o.noSort, keep)
 	case engine.TypeSet:
 		s, _ := c.DB.Set(key)
 		s.Each(keep)
 		isSet = true
 	case engine.TypeZSet:
 		z, _ := c.DB.ZSet(key)
-		from := 0
-		if o.desc && o.noSort {
-			from = z.Len() - 1
+		if from, n, reverse := o.span(z.Len()); n > 0 {
+			z.Walk(from, n, reverse, func(m []byte, _ float64) bool { return keep(m) })
 		}
-		z.Walk(from, z.Len(), o.desc && o.noSort, func(m []byte, _ float64) bool { return keep(m) })
 	default:
 		return false, ErrWrongType
 	}
 	return isSet, nil
+}
+
+// span returns the part of a list or sorted set to read. Without sorting that is the result, so it also consumes LIMIT.
+func (o *sortArgs) span(length int) (first, n int, reverse bool) {
+	if !o.noSort {
+		return 0, length, false
+	}
+	from, to := 0, length
+	if o.limited {
+		from, to = o.window(length)
+		o.limited = false
+	}
+	if o.desc {
+		return length - 1 - from, to - from, true
+	}
+	return from, to - from, false
 }
 
 // sortNumbers sorts equal numbers by element, so that the order is unique.
