@@ -8,6 +8,7 @@ local form, expand, compress, new_scratch = store.form, store.expand, store.comp
 local MERGE_BYTES, u16, merge, chunk_of = store.MERGE_BYTES, store.u16, module.merge, module.unkey
 
 local FEW_BYTES = 512 -- of a list whose integers are faster looked up than made a bitset
+local FEW_SOURCES = 8 -- which are faster compared than kept in a heap
 
 -- Iterates over the encoded chunks that any of the bitmaps has. With each comes a list of their entries, in which false stands for none.
 local function aligned(bitmaps)
@@ -27,6 +28,49 @@ local function aligned(bitmaps)
       if keys[i] == lowest then entries[i], keys[i], upcoming[i] = upcoming[i], iterators[i]() else entries[i] = false end
     end
     return lowest, entries
+  end
+end
+
+-- Restores a heap of cursors, which has the lowest key first, after its first has changed.
+local function sift_down(heap)
+  local at, cursor = 1, heap[1]
+  while heap[2 * at] do
+    local child = 2 * at
+    if heap[child + 1] and heap[child + 1].key < heap[child].key then child = child + 1 end
+    if cursor.key <= heap[child].key then break end
+    heap[at], at = heap[child], child
+  end
+  heap[at] = cursor
+end
+
+-- Is `aligned` for many bitmaps, and visits only those that have a chunk. It also returns the list of these, which stands in for all:
+-- it begins with the first bitmap, and has a single false for any others that lack the chunk.
+local function aligned_many(bitmaps)
+  local heap = {}
+  for i, bitmap in ipairs(bitmaps) do
+    if bitmap then
+      local cursor = {index = i, advance = store.keyed(bitmap)}
+      cursor.key, cursor.entry = cursor.advance()
+      if cursor.key then heap[#heap + 1] = cursor end
+    end
+  end
+  table.sort(heap, function(a, b) return a.key < b.key end)
+  return function()
+    if not heap[1] then return nil end
+    local lowest, entries, sources = heap[1].key, {false}, {bitmaps[1]}
+    while heap[1] and heap[1].key == lowest do
+      local cursor = heap[1]
+      local place = cursor.index == 1 and 1 or #entries + 1
+      entries[place], sources[place] = cursor.entry, bitmaps[cursor.index]
+      cursor.key, cursor.entry = cursor.advance()
+      if not cursor.key then
+        heap[1] = heap[#heap]
+        heap[#heap] = nil
+      end
+      sift_down(heap)
+    end
+    if #entries < #bitmaps then entries[#entries + 1], sources[#sources + 1] = false, false end
+    return lowest, entries, sources
   end
 end
 
@@ -132,7 +176,8 @@ end
 local function combine(name, target, sources)
   local op, work, fresh, added = operation(name, #sources), {sources = sources}, target.count == 0, 0
   local map = target:map(store.CONTAINERS)
-  for key, entries in aligned(sources) do
+  for key, entries, present in (#sources > FEW_SOURCES and aligned_many or aligned)(sources) do
+    work.sources = present or sources
     local only, has_runs, bytes = survey(entries)
     local list
     if only and not (only == 1 and op.keeps_first or only > 1 and op.keeps_other) then
@@ -140,7 +185,7 @@ local function combine(name, target, sources)
     elseif bytes * #entries <= 2 * MERGE_BYTES or op.filters and bytes < math.huge then
       list = only and entries[only] or combine_lists(op, entries)
     elseif only then
-      store.copy(target, chunk_of(key), sources[only], entries[only])
+      store.copy(target, chunk_of(key), work.sources[only], entries[only])
     else
       begin_chunk(work, entries)
       combine_bitsets(op, work)

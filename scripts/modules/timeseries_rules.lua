@@ -145,10 +145,10 @@ local function end_rule(key, s, i, link)
 end
 
 -- Returns the key and the series that rule i writes to, and updates its link. It drops a rule that has ended.
-local function destination_of(key, s, i)
-  local links = unpack_list(s.links)
+-- `links` is the unpacked field of the series, which this keeps up to date.
+local function destination_of(key, s, links, i)
   local name, destination = partner(key, SOURCE, links[i])
-  if not name then return end_rule(key, s, i, links[i]) end
+  if not name then return end_rule(key, s, i, table.remove(links, i)) end
   local link = links[i]
   if not (has_id(link) and same_names(link, {key, name}) and destination.origin == pack_list(link)) then
     links[i] = {key, name, has_id(link) and link[ID] or new_id()}
@@ -190,12 +190,12 @@ local function write_bucket(destination, time, value)
 end
 
 -- Gives rule i a sample that is newer than all others.
-local function advance_rule(key, s, i, time, value)
+local function advance_rule(key, s, links, i, time, value)
   if extend_open_bucket(s, i, time, value) then return end
   local rule, b = get_rule(s, i)
   local closed = time > b.last and b
   if closed and b.n > 0 then
-    local name, destination = destination_of(key, s, i)
+    local name, destination = destination_of(key, s, links, i)
     if not name then return end
     write_bucket(destination, b.start, aggregate(b, rule.kind, b.last + 1, value == value and time, value))
     module.notify('ts.add:dest', name)
@@ -231,8 +231,8 @@ local function recompute(s, i, rule, destination, time)
 end
 
 -- Brings rule i up to date after a range was removed. The bucket of the newest sample is open again.
-local function retract_rule(key, s, i, from, to)
-  local _, destination = destination_of(key, s, i)
+local function retract_rule(key, s, links, i, from, to)
+  local _, destination = destination_of(key, s, links, i)
   if not destination then return end
   local rule, open = get_rule(s, i)
   local last, start, oldest = newest(s), bucket_bounds(from, rule.duration, rule.align), horizon(destination)
@@ -262,7 +262,7 @@ local function resolver(policy)
   end
 end
 
-local function store_sample(key, s, time, value, policy)
+local function store_sample(key, s, links, time, value, policy)
   local last, last_value = newest(s)
   local late = last and time <= last
   if late or last and s.ignores == 1 then
@@ -276,7 +276,7 @@ local function store_sample(key, s, time, value, policy)
   if not late then
     if value ~= value then s.has_nan = 1 end
     append(s, time, value)
-    for i = s.rules, 1, -1 do advance_rule(key, s, i, time, value) end
+    for i = s.rules, 1, -1 do advance_rule(key, s, links, i, time, value) end
     return time
   end
   if not upsert(s, time, value, resolver(policy)) then
@@ -285,7 +285,7 @@ local function store_sample(key, s, time, value, policy)
   end
   if value ~= value then s.has_nan = 1 end
   for i = s.rules, 1, -1 do
-    local _, destination = destination_of(key, s, i)
+    local _, destination = destination_of(key, s, links, i)
     if destination then recompute(s, i, get_rule(s, i), destination, time) end
   end
   return time
@@ -296,12 +296,12 @@ end
 local function add_sample(key, s, time, value, policy)
   if s.rules == 0 then
     if s.ignores == 0 and value == value and append(s, time, value) then return time end
-    return store_sample(key, s, time, value, policy)
+    return store_sample(key, s, nil, time, value, policy)
   end
   local links = s.links
   local list = unpack_list(links)
   for i = 1, #list do crosses_slots(key, list[i]) end -- a rebalance must not wait for a bucket to close
-  local reply, refusal = store_sample(key, s, time, value, policy)
+  local reply, refusal = store_sample(key, s, list, time, value, policy)
   return reply, refusal, relinked_since(s, links)
 end
 

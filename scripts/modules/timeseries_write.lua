@@ -269,16 +269,17 @@ module.command{
     local from, to = parse_range(from_text, to_text)
     local s = open(key)
     local links, oldest, last = s.links, horizon(s), newest(s)
+    local list = unpack_list(links)
     for i = s.rules, 1, -1 do
       local rule = get_rule(s, i)
-      check(bucket_bounds(from, rule.duration, rule.align) >= oldest or not destination_of(key, s, i), 'ERR TSDB: When a series has ' ..
-        'compactions, deleting samples or compaction buckets beyond the series retention period is not possible')
+      check(bucket_bounds(from, rule.duration, rule.align) >= oldest or not destination_of(key, s, list, i), 'ERR TSDB: When a series ' ..
+        'has compactions, deleting samples or compaction buckets beyond the series retention period is not possible')
     end
     remove(s, from, earlier(to, oldest - 1))
     local removed = remove(s, later(from, oldest), to)
     if (newest(s) or oldest) < oldest then keep_expired(s, oldest) end -- else a bucket that opens again still needs them
     if last and from <= earlier(to, last) then
-      for i = s.rules, 1, -1 do retract_rule(key, s, i, from, earlier(to, last)) end
+      for i = s.rules, 1, -1 do retract_rule(key, s, list, i, from, earlier(to, last)) end
     end
     keep_expired(s, oldest)
     if not relinked_since(s, links) then replicate('TS.DEL', key, from_text, to_text) end
@@ -291,7 +292,8 @@ module.command{
 local function open_linked(key)
   local s = open(key)
   local links = s.links
-  for i = s.rules, 1, -1 do destination_of(key, s, i) end
+  local list = unpack_list(links)
+  for i = s.rules, 1, -1 do destination_of(key, s, list, i) end
   if s.origin ~= '' and not partner(key, DESTINATION, unpack_list(s.origin)) then
     s.origin = ''
     index(s)

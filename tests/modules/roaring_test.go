@@ -185,7 +185,15 @@ func (m *bitmapModel) write(key string) (line string, want any) {
 	}
 	op := strings.Fields("AND OR XOR ANDOR DIFF DIFF1 ONE")[m.IntN(7)]
 	m.keys[key] = combineBitmaps(op, m.keys[x], m.keys[y], m.keys[z])
-	return strings.Join([]string{"BITOP", op, key, x, y, z}, " "), m.keys[key].GetCardinality()
+	words := []string{"BITOP", op, key, x, y, z}
+	if m.IntN(2) == 0 { // many sources take another path. These do not change the result
+		neutral := map[string][]string{"AND": {y, z}, "XOR": {y, y, "absent"}, "ONE": {"absent", "absent"}}[op]
+		if neutral == nil {
+			neutral = []string{y, "absent"}
+		}
+		words = append(words, slices.Repeat(neutral, 3)...)
+	}
+	return strings.Join(words, " "), m.keys[key].GetCardinality()
 }
 
 // reads returns commands without their prefix, and their replies.
