@@ -86,14 +86,32 @@ func TestMutations(t *testing.T) {
 				return
 			}
 			// A test that fails anyway would seem to notice every bug. Go caches this run.
-			if got, out := m.run(t); got != "passes" {
+			if got, out := m.run(t, root); got != "passes" {
 				t.Fatalf("without the bug, %s %s, want it to pass:\n%s", m.test, got, out)
 			}
-			if got, out := m.run(t, "-count=1", "-overlay", m.overlay(t, source)); got != "fails" {
+			if got, out := m.runMutant(t, strings.Replace(source, m.old, m.new, 1)); got != "fails" {
 				t.Fatalf("with the bug, %s %s, want it to fail:\n%s", m.test, got, out)
 			}
 		})
 	}
+}
+
+// runMutant runs the mutation's test with the mutated source. The scaling sweep builds with -cover, which ignores an overlay, so it gets
+// a copy of the checkout.
+func (m mutation) runMutant(t *testing.T, source string) (outcome string, output []byte) {
+	if m.pkg != "tests/sweep" {
+		return m.run(t, root, "-count=1", "-overlay", m.overlay(t, source))
+	}
+	dir := t.TempDir()
+	cmd := exec.Command("sh", "-c", `git ls-files -coz --exclude-standard | tar -cf - --null -T - | tar -xf - -C "$0"`, dir)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("copy the checkout: %v\n%s", err, out)
+	}
+	if err := os.WriteFile(filepath.Join(dir, m.file), []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return m.run(t, dir, "-count=1")
 }
 
 // overlay writes the mutated source, and returns the argument of -overlay.
@@ -104,7 +122,7 @@ func (m mutation) overlay(t *testing.T, source string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, data := range map[string][]byte{mutant: []byte(strings.Replace(source, m.old, m.new, 1)), overlay: replace} {
+	for path, data := range map[string][]byte{mutant: []byte(source), overlay: replace} {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -112,12 +130,12 @@ func (m mutation) overlay(t *testing.T, source string) string {
 	return overlay
 }
 
-// run runs the mutation's test with further flags of go test. Only its own verdict, or a runtime error while it runs, counts.
-func (m mutation) run(t *testing.T, flags ...string) (outcome string, output []byte) {
+// run runs the mutation's test in a checkout, with further flags. Only its own verdict, or a runtime error while it runs, counts.
+func (m mutation) run(t *testing.T, dir string, flags ...string) (outcome string, output []byte) {
 	pattern := "^" + strings.ReplaceAll(m.test, "/", "$/^") + "$"
 	args := append([]string{"test", "-vet=off", "-v", "-failfast", "-run", pattern}, flags...)
 	cmd := exec.CommandContext(t.Context(), "go", append(args, "./"+m.pkg)...)
-	cmd.Dir = root
+	cmd.Dir = dir
 	output, err := cmd.CombinedOutput()
 	switch {
 	case bytes.Contains(output, []byte("--- FAIL: "+m.test+" (")):

@@ -28,7 +28,7 @@ type deployment struct {
 // deploy starts servers that end with owner at the latest.
 func (m meter) deploy(owner *testing.T, via route) *deployment {
 	d := &deployment{route: via}
-	args := []string{"--appendfsync", "no"}
+	var args []string
 	set := func(parameters ...string) {
 		for _, p := range parameters {
 			args = append(args, "--set", p)
@@ -53,12 +53,13 @@ func (m meter) deploy(owner *testing.T, via route) *deployment {
 		args = append(args, "--in-memory")
 	}
 	if via.nodes <= 1 {
-		p, err := proctest.Run(m.bin, append(args, "--dir", owner.TempDir())...)
+		p, err := proctest.Run(m.bin, append(args, "--appendfsync", "no", "--dir", owner.TempDir())...)
 		check(owner, err)
 		owner.Cleanup(p.Kill)
 		check(owner, p.Ready(testwait.Timeout))
 		d.processes = append(d.processes, p)
 	} else {
+		set("cluster-election-timeout=10000", "replica-max-lag=10000")
 		c := proctest.StartCluster(owner, m.bin, via.nodes, args...)
 		leader := c.Leader(owner)
 		d.processes = slices.Concat(c.Nodes[leader:], c.Nodes[:leader])

@@ -38,11 +38,12 @@ func (u usage) least(v usage) usage {
 }
 
 // A growth is the power of N that a job needs.
-type growth int
+type growth float64
 
 const (
-	constant growth = iota
-	linear
+	unaffected growth = -0.3 // the job has nothing to do with what grows, so it gets less slack than a constant one
+	constant   growth = 0
+	linear     growth = 1
 )
 
 // limit is the ratio that is allowed between 10N and N. It is halfway to the next power, which leaves slack for logarithms, for a

@@ -102,6 +102,9 @@ func (d dimension) plan(r row, via route) (n int, needs growth) {
 	has := func(is func(word string) bool) bool { return slices.ContainsFunc(r.words(), is) }
 	n = measure.Scaled(cmp.Or(r.scaling.n, 1000))
 	switch {
+	case slices.Contains(r.scaling.except, d.name):
+	case d.name == "n" && r.scaling.power == 0 && has(func(w string) bool { return w == "clients" }):
+		return n, unaffected
 	case d.name == "n" && via.name == "script" && has(func(w string) bool { return w == "{" }):
 		return min(n, 150), growth(r.scaling.power) // unpack returns at most 8,000 values
 	case d.name == "n" && (repeats(r.setup) || repeats(r.commands) || has(func(w string) bool {
@@ -116,7 +119,7 @@ func (d dimension) plan(r row, via route) (n int, needs growth) {
 	case slices.Contains(r.scaling.linearIn, d.name):
 		return measure.Scaled(d.surroundings.scaling.n), linear
 	case !repeats(r.commands) && (via.name == "direct" || r.scaling.routes != nil || *everyRoute):
-		return measure.Scaled(d.surroundings.scaling.n), constant
+		return measure.Scaled(d.surroundings.scaling.n), unaffected
 	}
 	return 0, 0
 }
@@ -275,6 +278,9 @@ func TestScaling(t *testing.T) {
 	t.Cleanup(func() { reportTimings(timings) })
 	for _, d := range dimensions(t) {
 		t.Run(d.name, func(t *testing.T) {
+			if !m.timed {
+				t.Parallel()
+			}
 			for _, via := range routes() {
 				t.Run(via.name, func(t *testing.T) {
 					if !m.timed {
@@ -315,9 +321,9 @@ func TestEveryCommandHasAScalingCase(t *testing.T) {
 		for _, s := range r.specs() {
 			measured[s.FullName()] = true
 		}
-		for _, name := range r.scaling.linearIn {
+		for _, name := range slices.Concat(r.scaling.linearIn, r.scaling.except) {
 			if !slices.ContainsFunc(dimensions(t), func(d dimension) bool { return d.name == name }) {
-				t.Errorf("%s is linear in %s, which is no dimension", r.name, name)
+				t.Errorf("%s names %s, which is no dimension", r.name, name)
 			}
 		}
 		if !slices.ContainsFunc(routes(), r.runsOn) {

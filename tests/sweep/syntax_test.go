@@ -19,6 +19,7 @@ package sweep
 //
 //	O(n), O(n*n)       the growth that the job needs, if it is not constant. Such a case is called once, and may consume its data
 //	O(DIMENSION)       the job is linear in that dimension
+//	except=a,b         the server refuses the call in these dimensions
 //	N=size             the smaller n; the default is 1,000
 //	bytes=size         the length of $e
 //	with=a,b           it uses these fixtures without naming them in a command
@@ -40,7 +41,7 @@ import (
 
 type scalingOptions struct {
 	power                                  int      // of n
-	linearIn, routes                       []string // names of dimensions, and of routes
+	linearIn, except, routes               []string // names of dimensions, and of routes
 	n, maxMB                               int
 	once, alone, refused, frees, accounted bool
 }
@@ -61,6 +62,8 @@ func (o *scalingOptions) set(option string) bool {
 		o.n = number
 	case name == "max-mb" && number > 0:
 		o.maxMB = number
+	case name == "except":
+		o.except = strings.Split(value, ",")
 	case name == "routes":
 		o.routes = strings.Split(value, ",")
 	default:
