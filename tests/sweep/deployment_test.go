@@ -147,8 +147,8 @@ func (d *deployment) replicate(c *proctest.Conn) {
 	}
 }
 
-// measure prepares a case, and returns the usage of its calls. first is the request to the probe before them.
-func (d *deployment) measure(t *testing.T, r row, calls int, first string) usage {
+// measure prepares a case, and returns the least usage of some rounds of calls. first is the request to the probe before them.
+func (d *deployment) measure(t *testing.T, r row, rounds, calls int, first string) usage {
 	c, g := d.dial(t, d.processes[0].Addr), newGenerator(r)
 	d.prepare(c, t, r, g)
 	send := d.connect(t, d)
@@ -178,11 +178,18 @@ func (d *deployment) measure(t *testing.T, r row, calls int, first string) usage
 		d.replicate(c)
 		d.read(t, first)
 	}
-	before := read()
-	for range calls {
-		call()
+	round := func() usage {
+		before := read()
+		for range calls {
+			call()
+		}
+		return read().plus(before, -1)
 	}
-	return read().plus(before, -1)
+	u := round()
+	for i := 1; i < rounds && calls > 1; i++ {
+		u = u.least(round())
+	}
+	return u
 }
 
 // clear removes what a case has left. The names of what stays begin with "world", apart from the library of the fixtures.

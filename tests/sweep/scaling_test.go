@@ -189,13 +189,13 @@ func (x *run) calls(r row) int {
 	return 12
 }
 
-func (x *run) usage(t *testing.T, r row, n int) usage {
+func (x *run) usage(t *testing.T, r row, n, rounds int) usage {
 	alone := r.needsNewServers()
 	if alone && x.surroundings == nil {
 		x.discard()
 	}
 	d := x.deployment(t, n)
-	u := d.measure(t, x.sized(r, n), x.calls(r), "")
+	u := d.measure(t, x.sized(r, n), rounds, x.calls(r), "")
 	if alone {
 		x.discard()
 	} else {
@@ -208,6 +208,10 @@ func (x *run) usage(t *testing.T, r row, n int) usage {
 func (x *run) floor(r row, n int, needs growth) usage {
 	floor := noiseFloor
 	floor.work *= int64(1 + 2*x.via.nodes)
+	if x.name == "n" && r.scaling.traced || x.surroundings != nil && x.surroundings.scaling.traced {
+		const blocksPerEntry = 150
+		floor.work += int64(max(1, x.via.nodes) * blocksPerEntry * 10 * n)
+	}
 	if needs > constant { // at N, a job may allocate nothing, because it fits into the buffers that a server keeps
 		s := x.sized(r, 10*n).size
 		floor.allocated += int64(1+2*x.via.nodes) * int64(min(10*n<<12, 16<<20)+4*s.elements*s.element)
@@ -225,12 +229,12 @@ func (x *run) test(t *testing.T, r row, n int, needs growth) {
 		}
 	}()
 	if x.surroundings == nil && !r.needsNewServers() {
-		x.usage(t, r, min(n, smallN)) // what a server does only once must not raise the limit
+		x.usage(t, r, min(n, smallN), 1) // what a server does only once must not raise the limit
 	}
-	small, large := x.usage(t, r, n), x.usage(t, r, 10*n)
+	small, large := x.usage(t, r, n, 1), x.usage(t, r, 10*n, 1)
 	if x.timed {
 		for range measure.Rounds(3) - 1 {
-			large, small = large.least(x.usage(t, r, 10*n)), small.least(x.usage(t, r, n))
+			large, small = large.least(x.usage(t, r, 10*n, 1)), small.least(x.usage(t, r, n, 1))
 		}
 		*x.timings = append(*x.timings, timing{x.name + ", " + x.via.name + ", " + r.name, n, small.cpu, large.cpu, needs})
 		return
@@ -242,11 +246,11 @@ func (x *run) test(t *testing.T, r row, n int, needs growth) {
 		t.Logf("again: %s", excess(small, large, floor, needs, constant))
 		x.discard()
 		if x.surroundings == nil {
-			x.usage(t, r, max(n/10, 1))
+			x.usage(t, r, max(n/10, 1), 1)
 		} else {
-			x.usage(t, r, 10*n)
+			x.usage(t, r, 10*n, 1)
 		}
-		large = large.least(x.usage(t, r, 10*n))
+		large = large.least(x.usage(t, r, 10*n, 3)) // the setup may have left work for one of the first calls
 	}
 	t.Logf("N = %d: %+v; 10N: %+v", n, small, large)
 	if limit := int64(r.scaling.maxMB) << 20; limit > 0 && large.allocated > limit {
@@ -261,7 +265,7 @@ func (x *run) test(t *testing.T, r row, n int, needs growth) {
 // explain logs where the servers spend their work.
 func (x *run) explain(t *testing.T, r row, n int) {
 	d := x.deployment(t, n)
-	d.measure(t, x.sized(r, n), x.calls(r), "clear")
+	d.measure(t, x.sized(r, n), 1, x.calls(r), "clear")
 	d.read(t, "exit")
 	for _, p := range d.processes {
 		<-p.Done
