@@ -27,7 +27,7 @@ type tracker struct {
 	keys     map[string]map[uint64]struct{} // key to ids of clients
 	bcast    map[*conn]struct{}
 	prefixes prefix.Index[broadcast] // of the clients in bcast
-	count    int                 // of tracking clients
+	count    int                     // of tracking clients
 	refs     []command.KeyRef
 }
 
