@@ -48,13 +48,11 @@ func (l *errorLog) subcommands() []command.Spec {
 // which applications have for SCRIPT LOAD, would open the log.
 func adminOnly(do command.Handler) command.Handler {
 	return func(c *command.Ctx) error {
-		for _, spec := range c.Env.Table.All() {
-			if spec.FullName() == "slowlog|get" {
-				call := *c
-				call.Spec, call.Args = spec, [][]byte{[]byte("slowlog"), []byte("get")}
-				if err := c.Client.Allowed(&call); err != nil {
-					return err
-				}
+		if spec := c.Env.Table.FindDeclared([]byte("slowlog|get")); spec != nil {
+			call := *c
+			call.Spec, call.Args = spec, [][]byte{[]byte("slowlog"), []byte("get")}
+			if err := c.Client.Allowed(&call); err != nil {
+				return err
 			}
 		}
 		return do(c)

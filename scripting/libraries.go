@@ -194,7 +194,9 @@ func (ld *loader) edit(change func() error) error {
 	done = true
 	ld.publish(j)
 	if ld.opt.Triggers != nil {
-		ld.opt.Triggers.Invalidate()
+		for name := range j.libraries {
+			ld.opt.Triggers.LibraryChanged(name)
+		}
 	}
 	ld.modules.publish(ld.bundleSource)
 	return nil

@@ -166,8 +166,15 @@ type counters struct {
 	lastError                   string
 }
 
-// Invalidate announces that libraries have changed.
+// Invalidate makes the next Refresh bind all registrations again.
 func (d *Dispatcher) Invalidate() { d.catalog.stale = true }
+
+// LibraryChanged announces that a library was loaded or removed. One without a row has nothing to bind.
+func (d *Dispatcher) LibraryChanged(library string) {
+	if d.catalog.rows[library] != nil {
+		d.Invalidate()
+	}
+}
 
 // Refresh puts changes of the catalog and the libraries into effect. It is called between units.
 func (d *Dispatcher) Refresh() {
