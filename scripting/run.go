@@ -236,7 +236,8 @@ func (r *Runtime) finish(err *lua.Error) error {
 	}
 	var reply error
 	if err != nil {
-		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) || errors.Is(err.Stop, lua.ErrStateFull) // Redis would have run the script to its end
+		// Redis would have run the script to its end.
+		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) || errors.Is(err.Stop, lua.ErrStateFull)
 		u.undo = u.undo || !err.Deliberate && r.undoesAccidents()
 		u.output.withdraw(r)
 		message := r.errorMessage(err)
