@@ -5,8 +5,8 @@ import "github.com/evald/evald/scripting/lua"
 // Info has the figures that the command INFO reports of scripting. Sizes are in bytes.
 type Info struct {
 	Memory         int64 // of Lua values when the last run ended
-	StateMemory    int64 // of the values that libraries keep
-	StateLimit     int64 // for them; 0: none
+	LibraryMemory  int64 // of the compiled code of libraries, and of the values that they keep
+	StateLimit     int64 // for those values; 0: none
 	Scripts        int   // cached by EVAL and SCRIPT LOAD
 	ScriptBytes    int64
 	EvictedScripts uint64
@@ -25,7 +25,7 @@ type Info struct {
 func (r *Runtime) Info() Info {
 	in := Info{
 		Memory:         r.state.Memory(),
-		StateMemory:    r.StateMemory(),
+		LibraryMemory:  r.LibraryMemory(),
 		StateLimit:     r.libs.keepers.Limit(),
 		Scripts:        len(r.scripts.bySHA),
 		ScriptBytes:    r.scripts.bytes,

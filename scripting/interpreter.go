@@ -68,9 +68,7 @@ func (vm *interpreter) errorMessage(e *lua.Error) string {
 	case errors.Is(e.Stop, lua.ErrMemory):
 		return errMemory
 	case errors.Is(e.Stop, lua.ErrStateFull):
-		k := vm.state.Keepers()
-		largest := k.Largest()
-		return stateFullText(largest.Name, largest.Bytes(), k.Limit())
+		return stateFullText(vm.state.Keepers(), vm.refusedState())
 	case e.Stop != nil:
 		return e.Stop.Error()
 	}

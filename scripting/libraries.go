@@ -23,6 +23,7 @@ type libraries struct {
 	modules   map[*library]bool
 	seq       int          // of the newest library
 	keepers   *lua.Keepers // counts their Lua state
+	codeBytes int64
 
 	versions  map[string][]*version // by library, the current one last. A list is replaced, never modified
 	trimmable map[string]bool       // libraries that may have earlier versions
@@ -65,6 +66,7 @@ func (l *libraries) put(lib *library) {
 	}
 	l.byName[lib.name] = lib
 	l.keepers.Add(lib.keeper)
+	l.codeBytes += lib.codeBytes
 	if lib.module != nil {
 		l.modules[lib] = true
 	}
@@ -97,6 +99,7 @@ func (l *libraries) remove(name string) {
 	remember(l.journal.libraries, name, lib)
 	delete(l.byName, name)
 	l.keepers.Remove(lib.keeper)
+	l.codeBytes -= lib.codeBytes
 	lib.watch.Release()
 	delete(l.failed, lib)
 	delete(l.modules, lib)

@@ -23,6 +23,7 @@ type library struct {
 	name      string
 	source    string
 	proto     *lua.Proto
+	codeBytes int64           // of proto
 	seq       int             // its place in load order; 0 until it is added
 	names     map[string]bool // of its functions and commands, while its code runs
 	functions []*function     // in the order of registration
@@ -190,9 +191,12 @@ func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode(), ld.compileKeyChecks(lib, compiled)); err != nil {
 		return lib, err
 	}
-	if limits.source != anySource && !ld.libs.keepers.Admits(lib.keeper) {
-		return lib, command.Error(stateFullText(lib.name, lib.keeper.Bytes(), ld.libs.keepers.Limit()))
+	if limits.source != anySource {
+		if err := ld.libs.admitState(lib); err != nil {
+			return lib, err
+		}
 	}
+	lib.codeBytes = int64(lib.proto.Size())
 	if len(lib.functions)+len(lib.commands)+len(lib.callbacks) == 0 && lib.exports.IsNil() && lib.module == nil {
 		return lib, command.Error("ERR No functions registered")
 	}

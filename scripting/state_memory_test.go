@@ -200,6 +200,23 @@ func TestFullLibraryRecovers(t *testing.T) {
 	}
 }
 
+func TestLibrariesShareTheLimit(t *testing.T) {
+	w := newWorld(t)
+	w.r.LimitState(stateLimit, 0)
+	for i := range 30 {
+		w.loadLibraries(fmt.Sprintf("plain%d\nredis.register_function('plain%[1]d', function() return 1 end)", i))
+	}
+	w.loadLibraries(fmt.Sprintf(hoardingLibrary, "{}", "s[#s + 1] = v"),
+		"large\nlocal t = {} redis.register_function('grow', function() t[#t + 1] = ('x'):rep(1e5) return 1 end)")
+	for range 200 {
+		w.do("FCALL", "grow", "0")
+	}
+	if kept := w.fill("FCALL", "keep", "0") * 100_000; kept < stateLimit*4/10 || kept > stateLimit*6/10 {
+		t.Errorf("the second library is refused at %d bytes, want half of %d", kept, stateLimit)
+	}
+	w.expectReplies("FCALL keep 0", ", and 'large' keeps", "FCALL grow 0", "-OOM library 'large' keeps")
+}
+
 func TestOneCallCannotPassTheStateLimit(t *testing.T) {
 	for add, want := range map[string]string{
 		"s[#s + 1] = v": refusal,

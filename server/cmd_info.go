@@ -179,14 +179,14 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	)
 	in := s.scripts.Info()
 	// One VM runs both scripts and functions. The values of its last run are shown under EVAL.
-	vm := in.Memory + in.StateMemory
+	vm := in.Memory + in.LibraryMemory
 	info.Fields(b,
 		"used_memory_lua", in.Memory, "used_memory_vm_eval", in.Memory,
 		"used_memory_lua_human", bytesize.Human(in.Memory), "used_memory_scripts_eval", in.ScriptBytes,
 		"number_of_cached_scripts", in.Scripts, "number_of_functions", in.Functions,
 		"number_of_libraries", in.Libraries, "number_of_library_versions", in.Versions,
 		"number_of_library_commands", in.Commands, "number_of_bundled_libraries", in.BundledLibraries,
-		"number_of_bundled_functions", in.BundledFunctions, "used_memory_vm_functions", in.StateMemory, "used_memory_vm_total", vm,
+		"number_of_bundled_functions", in.BundledFunctions, "used_memory_vm_functions", in.LibraryMemory, "used_memory_vm_total", vm,
 		"used_memory_vm_total_human", bytesize.Human(vm), "used_memory_functions", in.LibraryBytes,
 		"used_memory_scripts", in.ScriptBytes+in.LibraryBytes,
 		"used_memory_scripts_human", bytesize.Human(in.ScriptBytes+in.LibraryBytes),

@@ -50,9 +50,13 @@ type indexMemory interface {
 // what for.
 func (m *memoryUse) used() int64 { return m.ks.UsedMemory() + m.overhead() }
 
-// overhead is used without the data: the clients' buffers, live queries, the Lua state of libraries, and what an empty server takes.
+// overhead is used without the data: the clients' buffers, live queries, libraries, and what an empty server takes.
 func (m *memoryUse) overhead() int64 {
-	return m.startup + m.clients.memory + m.live.Memory() + m.scripts.StateMemory()
+	libraries := m.scripts.LibraryMemory()
+	if m.config.MaxMemory != 0 { // stored libraries load whatever their size, and must not displace all keys
+		libraries = min(libraries, int64(m.config.MaxMemory)/2)
+	}
+	return m.startup + m.clients.memory + m.live.Memory() + libraries
 }
 
 // fits implements command.Env.Fits. With an eviction policy, other keys make room afterwards.
@@ -142,7 +146,7 @@ func (m *memoryUse) shares() []command.MemoryShare {
 		{Name: "data", Bytes: m.ks.UsedMemory(), Limit: maxMemory},
 		{Name: "clients", Bytes: m.clients.memory, Limit: clients},
 		{Name: "scripts", Bytes: lua.Memory, Limit: int64(m.config.ScriptMaxMemory)},
-		{Name: "libraries", Bytes: lua.StateMemory, Limit: lua.StateLimit},
+		{Name: "libraries", Bytes: lua.LibraryMemory, Limit: lua.StateLimit},
 		{Name: "undo", Bytes: int64(m.ks.TurnMemory()), Limit: int64(m.config.ScriptMaxMemory)},
 		{Name: "garbage", Bytes: m.gc.Garbage(), Limit: m.gc.Headroom()},
 	}

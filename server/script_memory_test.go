@@ -77,6 +77,27 @@ func TestLuaStateCountsForMaxmemory(t *testing.T) {
 	w.expect("FCALL keep 0", "1")
 }
 
+// Libraries that were accepted under a higher limit, or by a release without one, can exceed maxmemory by themselves.
+func TestLargeLibrariesLeaveRoomForKeys(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	source := func(bytes int) string {
+		return fmt.Sprintf("#!lua name=large\nlocal text = ('x'):rep(%d) redis.export{size = function() return #text end}", bytes)
+	}
+	w.load(source(40 << 20))
+	w.load("#!lua name=code\nredis.export{text = function() return '" + strings.Repeat("x", 2<<20) + "' end}")
+	if got := w.infoNumber("used_memory_vm_functions"); got < 42<<20 || w.infoNumber("used_memory") < got {
+		t.Errorf("used_memory_vm_functions = %d, want 42 MB, also in used_memory", got)
+	}
+	w.expect("SET k v", "OK")
+	w.expect("CONFIG SET maxmemory 32mb maxmemory-policy allkeys-lru", "OK")
+	w.expect("SET other v", "OK")
+	w.expect("DBSIZE", "2")
+	w.load(source(30 << 20))
+	if got := w.call("FUNCTION", "LOAD", "REPLACE", source(31<<20)); !strings.HasPrefix(got, "-OOM library 'large' keeps") {
+		t.Errorf("a larger version = %s, want a refusal", got)
+	}
+}
+
 // The inspection of new state is not the trigger's own work.
 func TestTriggerSurvivesLargeSharedState(t *testing.T) {
 	w := newWire(t, startServer(t, nil).Dial())

@@ -107,7 +107,7 @@ func (s *Server) wireServices() {
 		scriptEnded: s.scriptEnded, serveDuring: s.serveDuring, wake: s.Wake}
 	s.converter = converter{config: cfg, ks: ks, env: &s.env, ending: &s.ending, member: &s.member, memory: &s.memory,
 		paused: &s.paused, scripts: s.scripts, shards: &s.shards, ownUnit: s.ownUnit}
-	s.luaState = stateCounter{scripts: s.scripts, uptime: &s.clock.Uptime}
+	s.luaState = stateCounter{scripts: s.scripts, log: log, uptime: &s.clock.Uptime}
 	s.repacker = repacker{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}
 	s.quarantine = quarantine{config: cfg, log: log, env: &s.env, acl: &s.acl, scripts: s.scripts}
 

@@ -9,12 +9,13 @@ package lua
 //   - A run that writes does a whole one, once the writing runs have allocated enough since the last trace to double the state or to
 //     exceed its limit. So the cost per allocated byte is constant, and weak tables are cleared under any load.
 //
-// Beyond the limit, a trace flags the objects of each library that has more than an equal share. The write barrier lets a run remove
+// Beyond the limit, a trace flags the objects of each library that has more than its share. The write barrier lets a run remove
 // values from these, but not add any.
 
 import (
 	"errors"
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -46,6 +47,9 @@ type Keeper struct {
 // Bytes returns the size of the keeper's state at the last trace.
 func (k *Keeper) Bytes() int64 { return k.bytes }
 
+// Full reports whether the keeper cannot add to its state. k may be nil.
+func (k *Keeper) Full() bool { return k != nil && k.full }
+
 // flag passes the keeper's verdict on to one of its objects. object may be nil.
 func (k *Keeper) flag(object *stamp) {
 	if object != nil && k.full {
@@ -57,12 +61,11 @@ func (k *Keeper) flag(object *stamp) {
 
 // Keepers are the libraries of a State.
 type Keepers struct {
-	all     map[*Keeper]bool
-	seq     int
-	limit   int64 // 0: none
-	bytes   int64 // of all but the exempt
-	sharing int   // how many these are
-	full    int   // how many of them have too much
+	all   map[*Keeper]bool
+	seq   int
+	limit int64 // 0: none
+	bytes int64 // of all but the exempt
+	full  int   // how many have too much
 
 	epoch        uint8  // the mark of the last trace
 	traced       int64  // the bytes that it has visited
@@ -106,7 +109,7 @@ func (ks *Keepers) Add(k *Keeper) {
 		ks.all[k] = true
 		ks.count(k, 1)
 		ks.traced += k.bytes
-		ks.outdated = ks.outdated || ks.exceeded() || k.full
+		ks.outdated = ks.outdated || ks.Exceeded() || k.full
 	}
 }
 
@@ -122,18 +125,17 @@ func (ks *Keepers) Remove(k *Keeper) {
 func (ks *Keepers) count(k *Keeper, sign int) {
 	if !k.Exempt {
 		ks.bytes += int64(sign) * k.bytes
-		ks.sharing += sign
 	}
 }
 
 // Bytes returns the size of all state at the last trace.
 func (ks *Keepers) Bytes() int64 { return ks.bytes }
 
-// Largest returns the full keeper that has the most state, or an empty one if none is full.
+// Largest returns the keeper that has the most state, or an empty one if none has any.
 func (ks *Keepers) Largest() *Keeper {
 	largest := &Keeper{}
 	for k := range ks.all {
-		if k.full && k.bytes > largest.bytes {
+		if !k.Exempt && k.bytes > largest.bytes {
 			largest = k
 		}
 	}
@@ -147,16 +149,33 @@ func (ks *Keepers) Limit() int64 { return ks.limit }
 func (ks *Keepers) SetLimit(bytes int64) {
 	changed := bytes != ks.limit
 	ks.limit = bytes
-	ks.outdated = ks.outdated || changed && (ks.full > 0 || ks.exceeded())
+	ks.outdated = ks.outdated || changed && (ks.full > 0 || ks.Exceeded())
 }
 
 // Admits reports whether the state of a new keeper is within the limit, or within its share.
-func (ks *Keepers) Admits(k *Keeper) bool { return !ks.tooMuch(k, ks.bytes+k.bytes, ks.sharing+1) }
+func (ks *Keepers) Admits(k *Keeper) bool { return k.bytes <= ks.share(k.bytes) }
 
-func (ks *Keepers) exceeded() bool { return ks.limit > 0 && ks.bytes > ks.limit }
+// Exceeded reports whether all state together is beyond the limit.
+func (ks *Keepers) Exceeded() bool { return ks.limit > 0 && ks.bytes > ks.limit }
 
-func (ks *Keepers) tooMuch(k *Keeper, total int64, sharing int) bool {
-	return !k.Exempt && ks.limit > 0 && total > ks.limit && k.bytes > ks.limit/int64(sharing)
+// share returns how much a keeper may have, if one more had that many bytes. The keepers that need less than an equal part of the limit
+// leave the remainder to the others.
+func (ks *Keepers) share(more int64) int64 {
+	if ks.limit == 0 || ks.bytes+more <= ks.limit {
+		return math.MaxInt64
+	}
+	sizes := []int64{more}
+	for k := range ks.all {
+		if !k.Exempt {
+			sizes = append(sizes, k.bytes)
+		}
+	}
+	slices.Sort(sizes)
+	left := ks.limit
+	for sizes[0] <= left/int64(len(sizes)) { // not the last one, because the sum exceeds the limit
+		left, sizes = left-sizes[0], sizes[1:]
+	}
+	return left / int64(len(sizes))
 }
 
 // A trace counts the state of all keepers.
@@ -211,9 +230,10 @@ func (ks *Keepers) conclude(t *trace) {
 			ks.count(k, 1)
 		}
 	}
+	share := ks.share(0)
 	for k := range ks.all {
 		ks.traced += k.bytes
-		if verdict := ks.tooMuch(k, ks.bytes, ks.sharing); verdict != k.full {
+		if verdict := !k.Exempt && k.bytes > share; verdict != k.full {
 			k.full, k.unflags, ks.outdated = verdict, !verdict, true
 		}
 		if k.full {

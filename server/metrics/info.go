@@ -55,7 +55,7 @@ func fields() []field {
 		{info: "used_memory_startup", name: "memory_startup_bytes", help: "The part of evald_memory_used_bytes that an empty server has."},
 		{info: "mem_clients_normal", name: "memory_clients_bytes", help: "Memory of the clients' buffers."},
 		{info: "used_memory_lua", name: "memory_lua_bytes", help: "Memory of Lua values after the last run."},
-		{info: "used_memory_vm_functions", name: "memory_lua_state_bytes", help: "Memory of the Lua values that libraries keep."},
+		{info: "used_memory_vm_functions", name: "memory_libraries_bytes", help: "Compiled code and Lua state of libraries."},
 		{info: "used_memory_scripts", name: "memory_scripts_bytes", help: "Memory of the source code of scripts and libraries."},
 		{info: "used_memory_protected", name: "memory_protected_bytes", help: "Memory of keys that are never evicted."},
 		{info: "protected_keys", name: "protected_keys", help: "Keys that are never evicted."},
