@@ -289,7 +289,7 @@ func (u *run) dropValues() {
 		u.sink.open = nil
 	}
 	u.mostArgs, u.args, u.ctx.Args, u.native, u.sink.result = 0, nil, nil, nil, lua.Nil
-	u.tape, u.owned, u.raised, u.out, u.output = nil, nil, nil, nil, replyDraft{}
+	u.tape, u.owned, u.raised = nil, nil, nil
 	u.used.reset()
 }
 

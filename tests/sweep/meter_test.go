@@ -132,23 +132,6 @@ func (m meter) tool(t *testing.T, exit int, prepare func(*exec.Cmd), args ...str
 // attempts is how often a job may be measured at 10N. A fault exceeds its limit every time.
 const attempts = 4
 
-// compare measures a job at n and 10n. A test fails if work, allocations or memory grow too fast, and a benchmark prints a row.
-func (m meter) compare(t *testing.T, n int, work, memory growth, job func(n int) usage) {
-	t.Helper()
-	n = measure.Scaled(n)
-	small, large := job(n), job(10*n)
-	if m.timed {
-		measure.Row(timing{t.Name(), n, small.cpu, large.cpu, work}.cells()...)
-		return
-	}
-	for i := 1; i < attempts && excess(small, large, noiseFloor, work, memory) != ""; i++ {
-		large = large.least(job(10 * n))
-	}
-	if found := excess(small, large, noiseFloor, work, memory); found != "" {
-		t.Errorf("with N = %d, %s", n, found)
-	}
-}
-
 // A timing is a row of the benchmark.
 type timing struct {
 	name         string
