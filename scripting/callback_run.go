@@ -97,12 +97,13 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 			cs.host.failed(err.Error())
 		}
 	}
-	u.callback, cb.args[2], cs.event = nil, nil, event{cs: cs}
+	u.callback = nil
 	env.Mark = env.Nanotime()
 	e.CPUTime = u.meter.Used(env.Mark)
 	u.meter.Stop()
 	cs.host.account(c, env.Mark-u.began)
 	cs.opt.CallbackEnded(c, env.Mark-u.began)
+	cb.args[2], cs.event = nil, event{cs: cs}
 	return err
 }
 
