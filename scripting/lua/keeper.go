@@ -6,8 +6,8 @@ package lua
 //
 //   - The host runs one in short steps between runs, some time after a write. Runs may change the state meanwhile, so its result is
 //     then an estimate, and it clears no weak table.
-//   - A run that writes does a whole one, once the writing runs have allocated enough since the last trace to double the state or to
-//     exceed its limit. So the cost per allocated byte is constant, and weak tables are cleared under any load.
+//   - A run that writes does a whole one, once the writing runs have allocated a multiple of the state since the last trace, or
+//     enough to exceed its limit. So the cost per allocated byte is constant, and weak tables are cleared under any load.
 //
 // Beyond the limit, a trace flags the objects of each library that has more than its share. The write barrier lets a run remove
 // values from these, but not add any.
@@ -24,6 +24,7 @@ var ErrStateFull = errors.New("the state of libraries exceeds its limit")
 
 const (
 	minTraceGap  = 1 << 20 // bytes that runs allocate between two traces of their own, at least
+	strongGaps   = 16      // without weak tables they allocate so many times the state, and the traces between runs nearly always come first
 	limitGaps    = 16      // near the limit they trace after this part of it, by which the state may exceed it
 	stepVisits   = 4096    // of a step between runs
 	maxStepClear = 4 * stepVisits
@@ -69,6 +70,7 @@ type Keepers struct {
 
 	epoch        uint8  // the mark of the last trace
 	traced       int64  // the bytes that it has visited
+	hasWeak      bool   // it has found weak tables
 	writes       uint64 // barrier.writes when it began
 	allocated    int64  // since then, by runs that have written
 	outdated     bool   // the verdicts may be wrong, or not all objects have them
@@ -222,7 +224,7 @@ func (t *trace) exact() bool { return t.disturbances == t.s.keepers.disturbances
 
 // conclude takes the sizes of a complete trace, and decides which keepers are full.
 func (ks *Keepers) conclude(t *trace) {
-	ks.traced, ks.full = 0, 0
+	ks.traced, ks.full, ks.hasWeak = 0, 0, len(t.weak) > 0
 	for i, k := range t.keepers {
 		if ks.all[k] {
 			ks.count(k, -1)
@@ -305,8 +307,11 @@ func (s *State) traceKept() (t *trace) {
 // traceIfDue is called by a run that writes, at its first write and then once a lap.
 func (s *State) traceIfDue() {
 	ks := &s.keepers
-	gap := ks.allocated + s.used() - s.tracedAt
-	if gap > max(minTraceGap, ks.traced) || ks.limit > 0 && gap > max(ks.limit-ks.bytes, ks.limit/limitGaps) {
+	gap, usual := ks.allocated+s.used()-s.tracedAt, ks.traced
+	if !ks.hasWeak {
+		usual *= strongGaps
+	}
+	if gap > max(minTraceGap, usual) || ks.limit > 0 && gap > max(ks.limit-ks.bytes, ks.limit/limitGaps) {
 		s.collectKept()
 	}
 }
