@@ -94,7 +94,7 @@ func (m *memoryUse) evictTo(limit int64) bool {
 	least, futile := m.evictionProgress(), 0 // triggers may add as much as eviction frees
 	before, evicted := least, m.ks.Stats().Evicted
 	budget := evictBudget * int64(m.config.EvictionTenacity+1) / 11
-	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
+	for inTime := true; !fits && found && futile < evictBatch && inTime; { // at least once, even if the process has just lost the CPU
 		if found = !m.lettersStopEviction(); found {
 			committed := m.ownUnit(func() { // a trigger may conflict with a preempted unit
 				var n int
@@ -113,6 +113,7 @@ func (m *memoryUse) evictTo(limit int64) bool {
 				least, futile = used, 0
 			}
 		}
+		inTime = m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget
 	}
 	m.latency.Record("eviction-cycle", m.env.Nanotime()-start)
 	// Admitted writes would add evictable keys as fast as the search finds them, so protected data could grow without a limit.

@@ -40,6 +40,7 @@ func TestWritesWaitForEvictionThatAScriptHoldsUp(t *testing.T) {
 			queued.queue("SET queued v")
 			tx.expect("MULTI", "OK")
 			script := startSlow(t, s, c.holds, "return 7")
+			s.await(t, "the script to have read its keys", func() bool { return s.table.Find([]byte("pubsub|numsub")).Usage().Calls > 0 })
 			overfill(s)
 			writes := map[*wire][2]string{
 				plain:   {"SET plain v", "OK"},
