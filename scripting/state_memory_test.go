@@ -200,6 +200,25 @@ func TestFullLibraryRecovers(t *testing.T) {
 	}
 }
 
+// A count between runs finds a library full, but only the next one flags its objects.
+func TestCountBetweenRunsDoesNotDelayTheLimit(t *testing.T) {
+	const most = stateLimit*17/16/100_000 + 2
+	for at := stateLimit / 100_000; at < most; at++ {
+		w := newWorld(t)
+		w.r.LimitState(stateLimit, 0)
+		w.loadLibraries(fmt.Sprintf(hoardingLibrary, "{}", "s[#s + 1] = v"))
+		n := 0
+		for ; n <= most && w.do("FCALL", "keep", "0")[0] == ':'; n++ {
+			if n == at {
+				w.r.CountState()
+			}
+		}
+		if n > most {
+			t.Fatalf("with a count after call %d, over %d calls succeed", at, most)
+		}
+	}
+}
+
 func TestLibrariesShareTheLimit(t *testing.T) {
 	w := newWorld(t)
 	w.r.LimitState(stateLimit, 0)

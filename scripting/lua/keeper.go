@@ -311,9 +311,14 @@ func (s *State) traceIfDue() {
 	if !ks.hasWeak {
 		usual *= strongGaps
 	}
-	if gap > max(minTraceGap, usual) || ks.limit > 0 && gap > max(ks.limit-ks.bytes, ks.limit/limitGaps) {
+	if ks.verdictsPending() || gap > max(minTraceGap, usual) || ks.limit > 0 && gap > max(ks.limit-ks.bytes, ks.limit/limitGaps) {
 		s.collectKept()
 	}
+}
+
+// verdictsPending reports whether a keeper is full, and a trace has yet to confirm that or to flag its objects.
+func (ks *Keepers) verdictsPending() bool {
+	return ks.full > 0 && (ks.outdated || ks.background != nil && ks.background.outdated)
 }
 
 func (s *State) collectKept() {
@@ -348,8 +353,7 @@ func (s *State) shrinks(old, v Value) bool {
 // admitGrowth stops the run, unless the library that has the flagged object has room again. compact precedes a new trace.
 func (s *State) admitGrowth(object *stamp, compact func()) {
 	ks := &s.keepers
-	outdated := ks.outdated || ks.background != nil && ks.background.outdated
-	if ks.full > 0 && (outdated || ks.removals > ks.removalsNeeded || ks.removals > 0 && ks.retry) {
+	if ks.verdictsPending() || ks.full > 0 && (ks.removals > ks.removalsNeeded || ks.removals > 0 && ks.retry) {
 		ks.removals, ks.removalsNeeded, ks.retry = 0, max(ks.removalsNeeded, removalBackoff*ks.removals), false
 		compact()
 		s.collectKept()
