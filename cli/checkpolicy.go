@@ -16,16 +16,17 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/jsonfile"
 	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripting/project"
-	"github.com/evald/evald/scripting/project/projectfile"
 )
 
 const policyName = "evald-check.json"
 
 // lintPolicy is the content of such a file.
 type lintPolicy struct {
+	Schema   string            `json:"$schema,omitempty"`  // for editors
 	Severity map[string]string `json:"severity,omitempty"` // by rule
 	Baseline []baselineEntry   `json:"baseline"`           // one for each finding
 
@@ -73,16 +74,35 @@ func readPolicy(path string) (*lintPolicy, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return p, nil
 	}
-	d := json.NewDecoder(strings.NewReader(text))
-	d.DisallowUnknownFields()
-	err = cmp.Or(err, projectfile.CheckSyntax([]byte(textfile.ToLF(text))), d.Decode(p))
-	if err := cmp.Or(err, validSeverities(p.Severity)); err != nil {
+	if err := cmp.Or(err, p.decode([]byte(text))); err != nil {
 		return nil, textfile.ErrorAt(path, 0, fmt.Errorf("%s: %w", path, err))
 	}
 	for _, e := range p.Baseline {
 		p.byFile[e.File] = append(p.byFile[e.File], e)
 	}
 	return p, nil
+}
+
+// decode refuses unknown fields, which write would drop.
+func (p *lintPolicy) decode(text []byte) error {
+	err := jsonfile.Decode(text, p)
+	if _, ok := errors.AsType[*jsonfile.TypeError](err); ok {
+		return fmt.Errorf(`%w: want settings such as {"severity": {"unused": "error"}, "baseline": []}`, err)
+	}
+	err = cmp.Or(err, onlyFieldsOf[lintPolicy](text, ""))
+	var nested struct{ Baseline []json.RawMessage }
+	_ = json.Unmarshal(text, &nested) // err has its errors
+	for i, entry := range nested.Baseline {
+		err = cmp.Or(err, onlyFieldsOf[baselineEntry](entry, fmt.Sprintf(" of baseline entry %d", i+1)))
+	}
+	return cmp.Or(err, validSeverities(p.Severity))
+}
+
+func onlyFieldsOf[T any](object []byte, where string) error {
+	if unknown, known := jsonfile.UnknownFields[T](object); len(unknown) > 0 {
+		return fmt.Errorf("unknown field %q%s: the fields are %s", unknown[0], where, strings.Join(known, ", "))
+	}
+	return nil
 }
 
 func validSeverities(levels map[string]string) error {

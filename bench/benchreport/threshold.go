@@ -2,7 +2,6 @@
 package benchreport
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench"
+	"github.com/evald/evald/internal/jsonfile"
 	"github.com/evald/evald/internal/textfile"
 )
 
@@ -61,7 +61,7 @@ func ReadBaseline(path string) (*bench.Report, error) {
 		return nil, err
 	}
 	var r bench.Report
-	err = json.Unmarshal(data, &r)
+	err = jsonfile.Decode(data, &r)
 	empty := func(s bench.Summary) bool { return len(s.Servers) == 0 }
 	if err == nil && (len(r.Summary) == 0 || slices.ContainsFunc(r.Summary, empty)) {
 		err = errors.New("no results")

@@ -39,7 +39,7 @@ func readSettings(dir string, fsys fs.FS) (projectfile.Settings, string, error) 
 		return settings, "", nil
 	}
 	text, undecoded := textfile.Decode(data)
-	if err := cmp.Or(err, undecoded, settings.Decode([]byte(textfile.ToLF(text)))); err != nil {
+	if err := cmp.Or(err, undecoded, settings.Decode([]byte(text))); err != nil {
 		file := filepath.Join(dir, SettingsFile)
 		return projectfile.Settings{}, text, textfile.ErrorAt(file, 0, fmt.Errorf("%s: %w", file, err))
 	}

@@ -23,7 +23,7 @@ func libraries() map[string]string {
 		"github.com/cockroachdb/pebble":           "cluster/replica persistence",
 		"github.com/dustin/go-humanize":           "cli/rebalance server/console",
 		"github.com/fsnotify/fsnotify":            "cli",
-		"github.com/go-json-experiment/json":      "cli engine scripting server",
+		"github.com/go-json-experiment/json":      "cli engine internal/jsonfile scripting server",
 		"github.com/HdrHistogram/hdrhistogram-go": "bench",
 		"github.com/klauspost/compress":           "persistence/archive",
 		"github.com/minio/minio-go":               "persistence/archive/bucket",
