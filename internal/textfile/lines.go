@@ -4,9 +4,12 @@ package textfile
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"iter"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Lines reads lines whose words are quoted as in redis.conf and redis-cli. A CR inside quotes belongs to the value, unless an earlier
@@ -118,4 +121,35 @@ func (q *quoting) add(c byte) {
 	case c == q.open:
 		q.open = 0
 	}
+}
+
+// Lookalike describes the first character of a line that looks like a space, a plain quote or nothing, as in text from a web page.
+// It returns "" if there is none. It serves the error for a line that seems right.
+func Lookalike(line string) string {
+	for _, r := range line {
+		switch {
+		case r == ' ' || r >= '\t' && r <= '\r':
+		case unicode.IsSpace(r):
+			return fmt.Sprintf("%U, which is no plain space", r)
+		case strings.ContainsRune("‘’“”„", r):
+			return fmt.Sprintf("%U, which is no plain quote", r)
+		case unicode.In(r, unicode.Cc, unicode.Cf):
+			return fmt.Sprintf("%U, which is invisible", r)
+		}
+	}
+	return ""
+}
+
+// CheckKeywords is for files whose lines begin with a keyword or #. It fails if such a word is not UTF-8, so that a binary file gets
+// one error instead of one for each line.
+func CheckKeywords(lines []string) error {
+	for i, line := range lines {
+		for word := range strings.FieldsSeq(line) {
+			if word[0] != '#' && !utf8.ValidString(word) {
+				return fmt.Errorf("the file is binary, or line %d is not UTF-8: want a text file in UTF-8", i+1)
+			}
+			break
+		}
+	}
+	return nil
 }

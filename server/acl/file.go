@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,11 +22,13 @@ func (p Parser) ParseFile(path, text string) (Users, error) {
 	p.Stored = true
 	users, wrong := Users{}, &fileError{}
 	text, err := textfile.Decode([]byte(text))
-	if err != nil {
+	lines := strings.Split(textfile.Normalize(text), "\n")
+	if err := cmp.Or(err, textfile.CheckKeywords(lines)); err != nil {
 		fmt.Fprintf(wrong, "%s: %v. ", path, err)
+		return nil, wrong
 	}
-	for i, line := range strings.Split(textfile.Normalize(text), "\n") {
-		words := p.lineWords(line)
+	for i, line := range lines {
+		words, before := p.lineWords(line), wrong.Len()
 		switch {
 		case len(words) == 0 || words[0][0] == '#':
 		case words[0] != "user" || len(words) < 2:
@@ -37,6 +40,9 @@ func (p Parser) ParseFile(path, text string) (Users, error) {
 			users[u.Name] = u
 			p.applyLine(u, words[2:], fmt.Sprintf("%s:%d", path, i+1), wrong)
 		}
+		if odd := textfile.Lookalike(strings.Join(words, " ")); odd != "" && wrong.Len() > before {
+			fmt.Fprintf(wrong, "Line %d has %s. ", i+1, odd)
+		}
 	}
 	if wrong.Len() > 0 {
 		return nil, wrong
@@ -44,12 +50,20 @@ func (p Parser) ParseFile(path, text string) (Users, error) {
 	return users, nil
 }
 
-// lineWords splits a line at spaces and tabs. As in Redis, a user's name may be empty: then a rule follows "user" and two spaces.
+// IsCommentMark reports whether a word among a user's rules begins a comment. Any other word that begins with # is a password's hash:
+// to take a mistyped hash for a comment would drop the rules after it.
+func IsCommentMark(word string) bool { return word != "" && strings.Trim(word, "#") == "" }
+
+// lineWords splits a line at spaces and tabs, and drops a comment after the name. As in Redis, a user's name may be empty: then a rule
+// follows "user" and two spaces.
 func (p Parser) lineWords(line string) []string {
 	words := strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' })
 	if len(words) > 1 && strings.HasPrefix(strings.TrimLeft(line, " \t"), "user  ") &&
 		(words[1][0] == '(' || p.userRule(p.NewUser(""), words[1]) != errSyntax) {
-		return slices.Insert(words, 1, "")
+		words = slices.Insert(words, 1, "")
+	}
+	if i := slices.IndexFunc(words[min(2, len(words)):], IsCommentMark); i >= 0 {
+		return words[:2+i]
 	}
 	return words
 }
@@ -70,10 +84,18 @@ func (p Parser) applyLine(u *User, rules []string, where string, wrong *fileErro
 		case err == errCommand:
 			fmt.Fprintf(wrong, "%s: Error in applying operation '%s': %v. ", where, rule, err)
 		case !other:
-			fmt.Fprintf(wrong, "%s: %v. ", where, err)
+			fmt.Fprintf(wrong, "%s: %v%s. ", where, err, p.commentHint(rule))
 			other = true
 		}
 	}
+}
+
+// commentHint returns what to add to the error of a rule in a file, if the rule looks more like a comment than like a hash.
+func (p Parser) commentHint(rule string) string {
+	if text, ok := strings.CutPrefix(rule, "#"); ok && p.Stored && len(text) < 32 {
+		return ". If this is a comment, put a space after the #"
+	}
+	return ""
 }
 
 // Lines returns the line of each user as ACL LIST shows it.

@@ -80,7 +80,7 @@ func (p Parser) Apply(u *User, rules []string) error {
 	for _, rule := range rules {
 		if err := p.userRule(u, rule); err != nil {
 			rule, _, _ = strings.Cut(rule, "\x00") // as C prints it
-			return fmt.Errorf("Error in ACL SETUSER modifier '%s': %w", rule, err)
+			return fmt.Errorf("Error in ACL SETUSER modifier '%s': %w%s", rule, err, p.commentHint(rule))
 		}
 	}
 	return nil

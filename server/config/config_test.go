@@ -163,7 +163,7 @@ func TestBadFiles(t *testing.T) {
 		"hz 10\nlogfile \"x\n":   "line 2: unbalanced quotes",
 		"databases\n":            "line 1: databases: wrong number of arguments",
 		"databases 0\n":          "line 1: databases: argument must be between 1 and 255 inclusive",
-		"# x\ntimeout 1 2\n":     "line 2: timeout: wrong number of arguments",
+		"# x\ntimeout 1 2\n":     "line 2: timeout: wrong number of arguments: want one value, in quotes if it has spaces, and # before a comment",
 		"save 1 2 3\n":           "line 1: save: Invalid save parameters",
 		"rename-me-not a b\n":    `line 1: unknown parameter "rename-me-not"`,
 		"oom-score-adj-values 1": "line 1: oom-score-adj-values: wrong number of arguments",

@@ -17,7 +17,8 @@ type Setting struct {
 	Words []string
 	Where string // for errors
 
-	dir string // of the last "dir" line before a "loadmodule" line
+	dir     string // of the last "dir" line before a "loadmodule" line
+	comment string // at the end of the line, with the blanks before it
 }
 
 // Option is where a setting comes from that is in no file.
@@ -52,6 +53,9 @@ func (t *Table) Give(v Setting) error {
 		return fmt.Errorf("%s: unknown parameter %q", v.Where, v.Name)
 	}
 	if len(v.Words) != 1 && !p.takesWords() {
+		if len(v.Words) > 1 && v.Where != Option {
+			return fmt.Errorf("%s: %s: %w: want one value, in quotes if it has spaces, and # before a comment", v.Where, v.Name, errWords)
+		}
 		return fmt.Errorf("%s: %s: %w", v.Where, v.Name, errWords)
 	}
 	if p.takesWords() {
@@ -113,7 +117,7 @@ func (p *Parameter) line() string {
 // Quote writes a word so that ReadFile returns it with every byte that it has.
 func Quote(word string) string {
 	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("\"'\\", r) }
-	if word != "" && !strings.ContainsFunc(word, odd) {
+	if word != "" && word[0] != '#' && !strings.ContainsFunc(word, odd) {
 		return word
 	}
 	return string(quote.Append(nil, []byte(word)))

@@ -29,18 +29,21 @@ type Draft struct {
 	barrier map[string]int // by parameter: the index after the last include or loadmodule that sets or uses it
 	seen    map[string]int // how often the file includes a name
 	noAOF   bool           // an option says "appendonly no"
+
+	userComments map[string]string // at the ends of the "user" lines, by name
 }
 
 type draftLine struct {
 	text      string
 	parameter string // its name, if the line sets one
+	comment   string // at the end of such a line
 }
 
 // Edit reads the main file's current text, without its "user" lines. Lines that would stop a start become comments.
 // give applies a setting to a table: it is Table.Give, and knows "loadmodule". If old cannot be decoded, nothing of it stays.
 func (s *Sources) Edit(old string, give func(*Table, Setting) error) *Draft {
 	d := &Draft{values: New(engine.New(engine.Options{Random: func() uint64 { return 0 }})), barrier: map[string]int{},
-		seen: map[string]int{}}
+		seen: map[string]int{}, userComments: map[string]string{}}
 	for _, v := range s.settings {
 		if v.Name == "appendonly" {
 			d.noAOF = v.rank == fromOption && strings.EqualFold(strings.Join(v.Words, ""), "no")
@@ -75,6 +78,9 @@ func (d *Draft) addLine(s *Sources, text string, give func(*Table, Setting) erro
 	switch p := d.values.Expect(v.Name); {
 	case v.Name == "":
 	case v.Name == "user":
+		if words := v.Arguments(); len(words) > 0 {
+			d.userComments[words[0]] = v.comment
+		}
 		return
 	case v.Name == "include" && len(v.Words) == 1:
 		name := v.Words[0]
@@ -89,7 +95,7 @@ func (d *Draft) addLine(s *Sources, text string, give func(*Table, Setting) erro
 			d.barrier["dir"] = len(d.lines) + 1
 		}
 	default:
-		line.parameter, err = p.Name, give(d.values, v)
+		line.parameter, line.comment, err = p.Name, v.comment, give(d.values, v)
 	}
 	if err != nil {
 		line = draftLine{text: "# " + text}
@@ -159,7 +165,7 @@ func (d *Draft) Text(t *Table, directives []string) ([]byte, error) {
 	var out, added bytes.Buffer
 	for i, line := range d.lines {
 		if text, outdated := pending[line.parameter]; outdated && i >= d.barrier[line.parameter] {
-			out.WriteString(text)
+			out.WriteString(withComment(text, line.comment))
 			pending[line.parameter] = ""
 		} else {
 			out.WriteString(line.text + "\n")
@@ -168,11 +174,24 @@ func (d *Draft) Text(t *Table, directives []string) ([]byte, error) {
 	for _, p := range t.list {
 		added.WriteString(pending[p.Name])
 	}
-	added.WriteString(strings.Join(directives, ""))
+	for _, text := range directives {
+		if v, _ := parseLine(text, "the file"); v.Name == "user" && len(v.Words) > 0 {
+			text = withComment(text, d.userComments[v.Words[0]])
+		}
+		added.WriteString(text)
+	}
 	if added.Len() > 0 && !slices.Contains(d.lines, draftLine{text: rewriteMark}) {
 		out.WriteString(rewriteMark + "\n")
 	}
 	return append(out.Bytes(), added.Bytes()...), nil
+}
+
+// withComment puts a comment at the end of lines, which may be empty.
+func withComment(lines, comment string) string {
+	if comment == "" {
+		return lines
+	}
+	return strings.TrimLeft(strings.TrimSuffix(lines, "\n")+comment, " \t") + "\n"
 }
 
 // After returns the settings of a start with the same options, whose main file has the text that Draft.Text has returned. Included files

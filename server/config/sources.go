@@ -3,6 +3,7 @@ package config
 // This file combines the configuration file, the files that it includes, and options. It runs at start.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/quote"
 )
 
@@ -87,26 +89,10 @@ func (v Setting) Arguments() []string {
 		return v.Words
 	}
 	words, ok := quote.Words(v.Words[0])
-	if !ok || v.Name == "user" || v.Name == "maxmemory-protect" || v.Name == "sentinel-master-names" {
+	if !ok || v.Name == "user" || v.takesNames() {
 		return strings.Fields(v.Words[0])
 	}
 	return words
-}
-
-// parseLine returns the setting on a line of a file. Its name is empty for a comment or a blank line.
-func parseLine(line, where string) (Setting, error) {
-	line = strings.TrimSpace(line)
-	if line == "" || line[0] == '#' {
-		return Setting{}, nil
-	}
-	words, ok := quote.Words(line)
-	switch {
-	case !ok || len(words) == 0:
-		return Setting{}, fmt.Errorf("%s: unbalanced quotes", where)
-	case words[0] == "":
-		return Setting{}, fmt.Errorf(`%s: unknown parameter ""`, where)
-	}
-	return Setting{Name: strings.ToLower(words[0]), Words: words[1:], Where: where}, nil
 }
 
 // readFile reads one file. outer has the files that include it, the outermost first.
@@ -124,7 +110,7 @@ func (s *Sources) readFile(path string, r rank, outer []string) error {
 // parse reads the lines of source, which the files in within include or are.
 func (s *Sources) parse(text, source string, r rank, within []string) error {
 	lines, err := splitLines(text)
-	if err != nil {
+	if err := cmp.Or(err, textfile.CheckKeywords(lines)); err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 	var errs []error

@@ -23,6 +23,15 @@ func Split(args [][]byte, line []byte) (words [][]byte, ok bool) {
 	}
 }
 
+// Cut is Split for the word with which line begins. rest starts at the next word, and is unchanged.
+func Cut(line []byte) (first, rest []byte, ok bool) {
+	to, next, ok := word(line, 0)
+	for next < len(line) && IsBlank(line[next]) {
+		next++
+	}
+	return line[:to], line[next:], ok
+}
+
 // Words is Split for a string.
 func Words(line string) (words []string, ok bool) {
 	split, ok := Split(nil, []byte(line))

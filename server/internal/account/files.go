@@ -139,7 +139,10 @@ func (ac *Registry) UserLines(draft *config.Draft) (lines []string) {
 		}
 		line := "user " + config.Quote(name)
 		for rule := range strings.SplitSeq(rules, " ") {
-			line += " " + config.Quote(rule)
+			if !strings.HasPrefix(rule, "#") { // a password's hash begins no comment
+				rule = config.Quote(rule)
+			}
+			line += " " + rule
 		}
 		lines = append(lines, line+"\n")
 	}
