@@ -46,14 +46,14 @@ func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
 			return nil, err
 		}
 		if manifest.Snapshot {
-			r.snapshot = filepath.Join(path, record.SnapshotFile)
+			r.snapshot = record.Path(path, record.SnapshotFile)
 		}
 		if scripts := filepath.Join(path, record.ScriptsDir); dir == "" && !missing(scripts) {
 			if dirs[1], err = a.readProject(scripts); err != nil {
 				return nil, err
 			}
 		}
-		path = filepath.Join(path, record.LogFile)
+		path = record.Path(path, record.LogFile)
 	}
 	if dirs[0], err = a.readCode(c.String("against")); err != nil {
 		return nil, fmt.Errorf("--against: %w", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/rdbfile"
@@ -254,6 +255,9 @@ func (s *Server) loadRDB() error {
 		return fmt.Errorf("load the RDB file: %w", err)
 	}
 	defer f.Close()
+	if err := compressed.CheckFile(f); err != nil { // a save would replace it with a plain file of the same name
+		return fmt.Errorf("cannot load %s: %w", path, err)
+	}
 	s.env.Loading, s.progress.start = true, s.clock.Micros
 	s.progress.expired, err = rdbfile.Load(f, s.ks, func(libraries []string) error {
 		s.ks.Begin(false)

@@ -69,3 +69,56 @@ func TestUndecodableFiles(t *testing.T) {
 		}
 	}
 }
+
+// Comments at the ends of lines change no value, and stay with their lines through CONFIG REWRITE.
+func TestTrailingComments(t *testing.T) {
+	path, o := configFile(t, "maxmemory 100mb  # it's the cap\r\nhz 20 #fast\r\nhz 30 # faster\r\nuser ann on >pw ~a +get # not +set\r\n")
+	w := newWire(t, startServer(t, o).Dial())
+	for _, command := range []string{"CONFIG SET hz 40", `CONFIG SET maxmemory-protect "# a #b"`, "CONFIG REWRITE", "CONFIG REWRITE"} {
+		if got := w.do(command); got != "OK" {
+			t.Fatalf("%s = %s, want OK", command, got)
+		}
+	}
+	text, err := os.ReadFile(path)
+	for _, want := range []string{"maxmemory 100mb  # it's the cap\nhz 40 #fast\n# faster\n", "+get # not +set\n"} {
+		if err != nil || strings.Count(string(text), want) != 1 {
+			t.Errorf("the rewritten file is %q, %v; want %q in it", text, err, want)
+		}
+	}
+	w = newWire(t, startServer(t, o).Dial())
+	for _, step := range [][2]string{
+		{"CONFIG GET maxmemory", `["maxmemory" "104857600"]`}, {"CONFIG GET hz", `["hz" "40"]`},
+		{"CONFIG GET maxmemory-protect", `["maxmemory-protect" "# a #b"]`}, {"AUTH ann pw", "OK"},
+	} {
+		if got := w.do(step[0]); got != step[1] {
+			t.Errorf("%s = %s, want %s", step[0], got, step[1])
+		}
+	}
+}
+
+func TestCommentsInTheACLFile(t *testing.T) {
+	aclFile := filepath.Join(t.TempDir(), "users.acl")
+	plain := "user ann on #" + strings.Repeat("ab", 32) + " ~#a +get (+set ~b)\nuser # on >#\nuser bob\n"
+	writeText(t, aclFile, plain)
+	_, o := configFile(t, "aclfile "+aclFile+" # the users")
+	w := newWire(t, startServer(t, o).Dial())
+	want := w.do("ACL LIST")
+	writeText(t, aclFile, strings.ReplaceAll(plain, "\n", "\t# isn't (on +@all\r\n"))
+	for _, command := range []string{"ACL LOAD", "ACL SAVE", "ACL LOAD"} {
+		if got, users := w.do(command), w.do("ACL LIST"); got != "OK" || users != want {
+			t.Errorf("%s = %s, and the users are %s; want %s", command, got, users, want)
+		}
+	}
+	for text, want := range map[string]string{
+		"user ann on +@all #abc -@dangerous": ":1: The password hash must be exactly 64 characters",
+		"user ann on #the owner":             "If this is a comment, put a space after the #",
+		"\nuser\u00a0ann on":                 "Line 2 has U+00A0",
+		"\x1f\x8b\x08\x00":                   "compressed with gzip",
+		"#caf\xe9\nREDIS0011\xfa\t\n":        "the file is binary, or line 2 is not UTF-8",
+	} {
+		writeText(t, aclFile, text)
+		if got := w.do("ACL LOAD"); !strings.Contains(got, want) {
+			t.Errorf("ACL LOAD of %q = %s, want %q", text, got, want)
+		}
+	}
+}

@@ -10,9 +10,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/evald/evald/bench/ownkeys"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/textfile"
 )
 
@@ -74,9 +76,10 @@ type Stream struct {
 	last     *Request              // the call to which lines of scripts belong
 }
 
-// Stream reads the log from its start.
+// Stream reads the log from its start. It may be compressed with gzip.
 func (c *Contents) Stream(r io.Reader) *Stream {
-	return &Stream{Skipped: map[string]int{}, nextLine: textfile.NewLines(r).Next, commands: c.commands, contents: c,
+	lines := textfile.NewLines(compressed.NewReader(r))
+	return &Stream{Skipped: map[string]int{}, nextLine: lines.Next, commands: c.commands, contents: c,
 		open: map[string][]*Request{}, previous: map[string]*Request{}, silent: map[string][]*Request{}}
 }
 
@@ -177,12 +180,21 @@ func (s *Stream) readLine() error {
 	}
 	if r == nil {
 		s.Skipped[incomplete]++
-		s.malformed = cmp.Or(s.malformed, fmt.Errorf("line %d is not from MONITOR: %.60q", s.line, line))
+		s.malformed = cmp.Or(s.malformed, foreignLine(s.line, line))
 		return nil
 	}
 	r.Line, s.started, s.malformed = s.line, true, nil
 	s.add(r)
 	return nil
+}
+
+// foreignLine returns the error for a line that is not from MONITOR. It shows only text.
+func foreignLine(number int, line string) error {
+	isControl := func(r rune) bool { return r < ' ' && r != '\t' && r != '\x1b' }
+	if strings.ContainsFunc(line, isControl) || !utf8.ValidString(line) {
+		return fmt.Errorf("line %d is not from MONITOR: it is binary data", number)
+	}
+	return fmt.Errorf("line %d is not from MONITOR: %.60q", number, line)
 }
 
 func (s *Stream) add(r *Request) {

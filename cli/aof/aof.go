@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -61,19 +62,19 @@ func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, modules t
 
 // parts returns the files to replay, in order.
 func parts(path string) ([]string, error) {
-	if strings.HasSuffix(path, ".incr.aof") || strings.HasSuffix(path, ".base.aof") {
+	if name := strings.TrimSuffix(path, ".gz"); strings.HasSuffix(name, ".incr.aof") || strings.HasSuffix(name, ".base.aof") {
 		return nil, fmt.Errorf("%s holds only a part of the data: name its directory", path)
 	}
 	if entries, err := os.ReadDir(path); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
-			return !strings.HasSuffix(e.Name(), ".manifest") || strings.HasPrefix(e.Name(), "temp-")
+			return !isManifest(e.Name()) || strings.HasPrefix(e.Name(), "temp-")
 		})
 		if len(entries) != 1 {
 			return nil, fmt.Errorf("%s is a directory with %d AOF manifests: name an RDB file or one manifest", path, len(entries))
 		}
 		path = filepath.Join(path, entries[0].Name())
 	}
-	if !strings.HasSuffix(path, ".manifest") {
+	if !isManifest(path) {
 		return []string{path}, nil
 	}
 	text, err := textfile.ReadFile(path)
@@ -88,6 +89,11 @@ func parts(path string) ([]string, error) {
 		names[i] = filepath.Join(filepath.Dir(path), name)
 	}
 	return names, nil
+}
+
+// isManifest includes a compressed one, so that reading it names the cause.
+func isManifest(name string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(name, ".gz"), ".manifest")
 }
 
 // parseManifest returns the base file, if there is one, and the incremental files.
@@ -127,17 +133,22 @@ var errTruncated = errors.New("the file ends inside a command or transaction; re
 
 // file replays an RDB file, commands, or the one followed by the other.
 func (r *replayer) file(f io.ReadSeeker) error {
-	in := bufio.NewReaderSize(f, 64<<10)
-	if first, err := in.Peek(1); err == nil && (first[0] == 'R' || first[0] == 'V') {
+	in := bufio.NewReaderSize(compressed.NewReader(f), 64<<10)
+	if first, err := in.Peek(1); err != nil && err != io.EOF {
+		return err
+	} else if err == nil && (first[0] == 'R' || first[0] == 'V') {
 		base := rdb.NewFileReader(in)
 		base.Preamble = true
 		if err := r.load(base); err != nil {
 			return err
 		}
-		if _, err := f.Seek(base.Offset(), io.SeekStart); err != nil {
+		if _, err := f.Seek(0, io.SeekStart); err != nil { // base has read ahead
 			return err
 		}
-		in.Reset(f)
+		in = bufio.NewReaderSize(compressed.NewReader(f), 64<<10)
+		if _, err := io.CopyN(io.Discard, in, base.Offset()); err != nil {
+			return err
+		}
 	}
 	r.call.DB = r.call.KS.DB(0)
 	for n := 1; ; n++ {

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/internal/jsonfile"
 	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/quote"
 )
@@ -40,13 +41,26 @@ type Manifest struct {
 	Scripts  map[string]string `json:"scripts"` // names by SHA1
 }
 
+// Path returns a file of a recording, by the name that gzip has given it if there is only that.
+func Path(dir, file string) string {
+	path := filepath.Join(dir, file)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(path + ".gz"); err == nil {
+			return path + ".gz"
+		}
+	}
+	return path
+}
+
 // ReadManifest reads that of a directory.
 func ReadManifest(dir string) (m Manifest, err error) {
 	path := filepath.Join(dir, ManifestFile)
 	data, err := textfile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if found := Path(dir, ManifestFile); found != path {
+		return m, fmt.Errorf("%s is compressed: unpack all files of the recording but %s and %s", found, LogFile, SnapshotFile)
+	} else if errors.Is(err, fs.ErrNotExist) {
 		return m, fmt.Errorf("%s is no complete recording: it lacks %s, which evald record writes last", dir, ManifestFile)
-	} else if err = cmp.Or(err, json.Unmarshal(data, &m)); err != nil {
+	} else if err = cmp.Or(err, jsonfile.Decode(data, &m)); err != nil {
 		return m, fmt.Errorf("%s: %w", path, err)
 	} else if m.Format != format {
 		return m, fmt.Errorf("%s has format %d, and this release reads format %d", path, m.Format, format)

@@ -196,7 +196,7 @@ func (k *keyCheck) sending(t *target) func(RDBEntry) error {
 // openRDB opens an RDB file, or converts append-only files or a data directory to a temporary one.
 func (k *keyCheck) openRDB(ctx context.Context, path string, stores []string) (*os.File, error) {
 	info, err := os.Stat(path)
-	switch ext := filepath.Ext(path); {
+	switch ext := filepath.Ext(strings.TrimSuffix(path, ".gz")); {
 	case err == nil && !info.IsDir() && !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file: it must be read twice", path)
 	case err != nil || k.Format.ConvertAOF == nil || !info.IsDir() && ext != ".aof" && ext != ".manifest":

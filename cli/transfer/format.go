@@ -52,7 +52,6 @@ type RDBFormat struct {
 // RDBReader returns the entries of a file, and then io.EOF if the file is complete.
 type RDBReader interface {
 	Next() (RDBEntry, error)
-	Offset() int64 // bytes read
 }
 
 // RDBEntry is one key, or one function library. Key and Payload are valid until the next one is read.

@@ -12,6 +12,7 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
@@ -32,7 +33,12 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 	if err != nil {
 		return err
 	}
-	r := f.format.Read(io.NewSectionReader(f, 0, info.Size()))
+	file := io.NewSectionReader(f, 0, info.Size())
+	var content io.Reader = file // the RDB reader needs less memory if it knows the size
+	if compressed.CheckFile(file) != nil {
+		content = compressed.NewReader(file)
+	}
+	r := f.format.Read(content)
 	for n := 0; ctx.Err() == nil; n++ {
 		e, err := r.Next()
 		if err == io.EOF {
@@ -46,7 +52,8 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 			return err
 		}
 		if n%1000 == 0 {
-			f.progress(step, int(r.Offset()>>20), int(info.Size()>>20))
+			read, _ := file.Seek(0, io.SeekCurrent) // it cannot fail
+			f.progress(step, int(read>>20), int(info.Size()>>20))
 		}
 	}
 	return errInterrupted

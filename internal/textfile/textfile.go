@@ -13,11 +13,13 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/evald/evald/internal/compressed"
 )
 
 const byteOrderMark = "\ufeff"
 
-// The errors of decoding.
+// The errors of decoding. A compressed file or an archive gives a compressed.Error.
 var (
 	ErrBinary = errors.New("the file is binary, UTF-32, or UTF-16 without a byte order mark: save it as UTF-8")
 	ErrUTF16  = errors.New("the file is not valid UTF-16, or has the replacement character U+FFFD: save it as UTF-8")
@@ -81,6 +83,11 @@ type strict struct {
 }
 
 func (s *strict) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	if s.read == 0 {
+		if err := compressed.Check(src); err != nil {
+			return 0, 0, err
+		}
+	}
 	// The decoder waits for the first 3 bytes, but the answer to a prompt may be shorter.
 	shortLine := s.read == 0 && len(src) < len(byteOrderMark) && bytes.ContainsAny(src, "\r\n")
 	nDst, nSrc, err = s.Transformer.Transform(dst, src, atEOF || shortLine)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/textfile"
 )
 
@@ -162,7 +163,8 @@ func readCADir(dir string) (list []*x509.Certificate, err error) {
 			continue
 		}
 		text, err := readFile("tls-ca-cert-dir", path)
-		if err != nil && !errors.Is(err, textfile.ErrBinary) && !errors.Is(err, textfile.ErrUTF16) {
+		_, packed := errors.AsType[compressed.Error](err)
+		if err != nil && !packed && !errors.Is(err, textfile.ErrBinary) && !errors.Is(err, textfile.ErrUTF16) {
 			return nil, err
 		}
 		if found, err := parseCertificates(text); err == nil {
