@@ -25,6 +25,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/scripting"
@@ -43,6 +44,7 @@ func Main() { os.Exit(Run()) }
 func Run() int {
 	runtime.MemProfileRate = 0 // its tables cost memory; http-pprof turns it on
 	os.Args = hideSecrets(os.Args)
+	textfile.CleanEnvironment()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(os.Args) == 3 && os.Args[1] == supervise.Command && os.Args[2] != cli.CompletionFlag {
