@@ -66,7 +66,7 @@ type Options struct {
 	Pace float64
 	// Duration is the length of a round, and overrides Requests. Default: 10s with Rates and without Requests.
 	Duration time.Duration
-	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run.
+	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run. Neither applies to Call.Errors.
 	CountErrors bool
 	// DialShard opens a connection to a node of the cluster that addr, one of Addrs, belongs to. nil stands for Dial.
 	DialShard func(ctx context.Context, addr, node string) (net.Conn, error)
@@ -310,7 +310,7 @@ func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
 		timeout: o.Timeout, rate: rate, tolerant: o.CountErrors, hist: newHistogram(3), lag: newHistogram(2),
 		seed: o.Seed + uint64(max(round, 0))<<32, // the same keys on all servers, others in each round
 	}
-	d.observer = o.Observe
+	d.observer, d.mixCalls = o.Observe, o.Calls
 	if o.RandomArrivals {
 		d.arrivals = randomArrivals(d.seed, min(d.requests, maxArrivals))
 	}
@@ -427,6 +427,7 @@ type driver struct {
 	timeout  time.Duration
 	seed     uint64
 	mix      generator // replaces the bytes of tmpl in a custom workload
+	mixCalls []Call    // those of mix
 	rate     int       // requests per second; 0 for a closed loop, or with paced
 	paced    *pacedReplay
 	end      time.Duration // of a paced round
@@ -444,12 +445,13 @@ type driver struct {
 	timeline *timeline
 	observer func(round time.Time, offset, latency time.Duration)
 
-	done    atomic.Int64 // replies so far; read by watch
-	hist    *hdrhistogram.Histogram
-	elapsed time.Duration
-	busy    float64 // share of the elapsed time in which this generator used its thread, 0 if unknown
-	errors  int
-	problem string // the first error reply
+	done     atomic.Int64 // replies so far; read by watch
+	hist     *hdrhistogram.Histogram
+	elapsed  time.Duration
+	busy     float64 // share of the elapsed time in which this generator used its thread, 0 if unknown
+	errors   int
+	problem  string // the first error reply
+	declared int    // the replies with one of Call.Errors; errors lacks them
 }
 
 // watch reports progress ten times a second. The returned function ends it with a last report.
@@ -490,7 +492,7 @@ func (d *driver) check() error {
 
 func (d *driver) result(workload string) Result {
 	r := Result{Workload: workload, Rate: d.rate, Requests: d.issued, Errors: d.errors, FirstError: d.problem,
-		Seconds: max(d.elapsed, d.due(d.requests)).Seconds()}
+		DeclaredErrors: d.declared, Seconds: max(d.elapsed, d.due(d.requests)).Seconds()}
 	if d.openLoop() {
 		r.Unsent, r.Queued, r.Lag = d.abandon(), d.queued, micros(d.lag, 99)
 	}

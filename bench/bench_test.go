@@ -132,6 +132,24 @@ func TestDriver(t *testing.T) {
 	}
 }
 
+// A declared error excuses only the call that declares it, wherever that stands in a pipeline.
+func TestDeclaredErrors(t *testing.T) {
+	addr := serve(t, func(_ int, cmd []resp.Value) string { return "-" + cmd[1].String() + "\r\n" })
+	o := Options{Dial: dialPlain, Requests: 1000, Clients: 3, Pipeline: 7, Timeout: testwait.Timeout, CountErrors: true}
+	for i, text := range []string{"TAKEN by ann", "ERR TAKEN", "TAKEN_NOT", "ERR in line 1", "TAKEN too"} {
+		o.Calls = append(o.Calls, Call{Args: []string{"ECHO", text}, Errors: []string{"TAKEN", "ERR"}})
+		o.Replay = append(o.Replay, Recorded{Call: i, Args: o.Calls[i].Args})
+	}
+	o.Calls[4].Errors = nil
+	for name, run := range drivers {
+		d := roundDriver(o, addr, []arg{text("ECHO")}, 0, 0)
+		d.mix = &replayer{requests: o.Replay}
+		if err := run(d, t.Context()); err != nil || d.declared != 400 || d.errors != 600 {
+			t.Errorf("%s: %d declared and %d other errors, %v; want 400 and 600", name, d.declared, d.errors, err)
+		}
+	}
+}
+
 // One thread cannot run for longer than the round lasts, however short that is.
 func TestGeneratorCPUShare(t *testing.T) {
 	addr := serve(t, func(int, []resp.Value) string { return "+OK\r\n" })

@@ -21,6 +21,8 @@ type Call struct {
 	// Script is Lua source to call with EVALSHA. Args then begins with the number of keys.
 	Script string
 	Args   []string // the command and its arguments
+	// Errors are the first words of the error replies that are ordinary results of this call.
+	Errors []string
 }
 
 // Library is a function library that is loaded for the duration of a run.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -61,7 +62,7 @@ func (d *driver) runGoroutines(ctx context.Context) error {
 	for i, conn := range conns {
 		b, in := d.newBatch(i), make([]byte, readBuffer)
 		wg.Go(func() {
-			var s reply.Counter
+			s := d.newCounter(&b)
 			if err := p.serve(ctx, conn, &b, in, &s); err != nil {
 				fail(err)
 			}
@@ -160,10 +161,21 @@ func (d *driver) readError(err error) error {
 	return fmt.Errorf("read: %w", err)
 }
 
+// newCounter returns the counter for the replies to a connection's batches.
+func (d *driver) newCounter(b *batch) reply.Counter {
+	return reply.Counter{IsDeclared: func(reply int, code []byte) bool {
+		if d.mix == nil || reply >= b.waiting {
+			return false
+		}
+		return slices.Contains(d.mixCalls[b.calls[len(b.calls)-b.waiting+reply]].Errors, string(code))
+	}}
+}
+
 // count adds the errors that a connection's counter has seen.
 func (d *driver) count(s *reply.Counter) {
 	if d.errors == 0 {
 		d.problem = s.FirstError
 	}
 	d.errors += s.Errors
+	d.declared += s.Declared
 }

@@ -113,6 +113,7 @@ func (l *loop) add(i int, s net.Conn) error {
 		return fmt.Errorf("dup: %w", dupErr)
 	}
 	c := &conn{fd: fd, batch: l.d.newBatch(i), kept: make([]byte, 0, readBuffer)}
+	c.counter = l.d.newCounter(&c.batch)
 	l.conns = append(l.conns, c)
 	l.idle <- i
 	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)}

@@ -87,7 +87,8 @@ type Result struct {
 
 	Errors         int    `json:"errors"` // error replies; they count in Requests and Stats
 	FirstError     string `json:"first_error,omitempty"`
-	GeneratorBound bool   `json:"generator_bound"` // the generator was the bottleneck
+	DeclaredErrors int    `json:"declared_errors,omitempty"` // replies with one of Call.Errors; Errors lacks them
+	GeneratorBound bool   `json:"generator_bound"`           // the generator was the bottleneck
 	// These two describe the triggers, timers and consumers that failed during a round with Options.Libraries.
 	CallbackErrors int    `json:"callback_errors,omitempty"`
 	CallbackError  string `json:"callback_error,omitempty"` // one of them

@@ -135,7 +135,7 @@ func (a *App) bench(c *cli.Context) error {
 		defer bar.clear()
 	}
 	if !c.IsSet("against") {
-		return a.benchRun(c, o)
+		return a.benchRun(c, o, server)
 	}
 	var old bench.Options
 	if c.IsSet("monitor") {
@@ -146,10 +146,11 @@ func (a *App) bench(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	declareErrors(c.Context, server, &old, &o)
 	return a.benchAgainst(c, old, o)
 }
 
-func (a *App) benchRun(c *cli.Context, o bench.Options) error {
+func (a *App) benchRun(c *cli.Context, o bench.Options, server *endpoint) error {
 	if c.IsSet("monitor") {
 		if err := a.benchMonitor(c, &o, nil); err != nil {
 			return err
@@ -158,6 +159,7 @@ func (a *App) benchRun(c *cli.Context, o bench.Options) error {
 	if err := o.EnsureDefaults(); err != nil {
 		return err
 	}
+	declareErrors(c.Context, server, &o)
 	output, err := newBenchOutput(c, o)
 	if err != nil {
 		return err

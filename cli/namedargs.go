@@ -73,13 +73,18 @@ func functionHeader(ctx context.Context, name string, libraries []string, server
 		f, _, _ := scripts.LookupFunction(strings.ToLower(name))
 		return usable(scripts.Header{Pattern: f.Pattern}), nil
 	}
-	list, err := server.do(ctx, "FUNCTION", "LIST", "WITHCODE")
+	served, err := servedLibraries(ctx, server)
 	if err != nil {
 		return nil, fmt.Errorf("named arguments need the function's header, but FUNCTION LIST failed: %w", err)
 	}
-	var served []string
-	for _, e := range list.Array() {
-		served = append(served, respclient.Fields(e)["library_code"].String())
-	}
 	return functionHeader(ctx, name, served, nil)
+}
+
+// servedLibraries returns the sources of a server's libraries.
+func servedLibraries(ctx context.Context, server *endpoint) (sources []string, _ error) {
+	list, err := server.do(ctx, "FUNCTION", "LIST", "WITHCODE")
+	for _, e := range list.Array() {
+		sources = append(sources, respclient.Fields(e)["library_code"].String())
+	}
+	return sources, err
 }

@@ -8,6 +8,10 @@ import "bytes"
 type Counter struct {
 	Errors     int    // error replies; errors inside an aggregate do not count
 	FirstError string // text of the first simple error
+	// IsDeclared, if set, says whether a simple error counts in Declared instead of Errors. It gets the number of replies that the
+	// current Feed has completed before it, and its code.
+	IsDeclared func(reply int, code []byte) bool
+	Declared   int
 
 	pending int64 // values that the current reply still lacks, 0 between replies
 	nested  bool  // the reply's top-level header has been read
@@ -45,7 +49,7 @@ func (c *Counter) Feed(b []byte) (used, replies int, err error) {
 				continue
 			}
 			if !c.nested && c.pending == 1 {
-				c.begin(line)
+				c.begin(line, replies)
 			}
 			switch {
 			case n < 0:
@@ -68,12 +72,21 @@ func (c *Counter) Feed(b []byte) (used, replies int, err error) {
 }
 
 // begin takes the top-level header of a reply.
-func (c *Counter) begin(line []byte) {
+func (c *Counter) begin(line []byte, reply int) {
 	c.nested = true
-	if line[0] == '-' || line[0] == '!' {
+	switch line[0] {
+	case '!':
 		c.Errors++
-		if line[0] == '-' && c.FirstError == "" {
-			c.FirstError = string(line[1 : len(line)-2])
+	case '-':
+		text := line[1 : len(line)-2]
+		code, _, _ := bytes.Cut(bytes.TrimPrefix(text, []byte("ERR ")), []byte(" ")) // a code without a text comes after ERR
+		if c.IsDeclared != nil && c.IsDeclared(reply, code) {
+			c.Declared++
+			return
+		}
+		c.Errors++
+		if c.FirstError == "" {
+			c.FirstError = string(text)
 		}
 	}
 }
