@@ -51,8 +51,13 @@ func (c *call) spellCheck() {
 			if words == nil {
 				fail("Dict does not exist")
 			}
-			c.hold(valueSize * len(words))
-			listed[mode] = append(listed[mode], words...)
+			for _, word := range words {
+				before := len(listed[mode])
+				if listed[mode] = append(listed[mode], word); hasTypographic(word) {
+					listed[mode] = slices.AppendSeq(listed[mode], wordsOf(word))
+				}
+				c.hold(valueSize * (len(listed[mode]) - before))
+			}
 		default:
 			q.commonOption(option)
 		}

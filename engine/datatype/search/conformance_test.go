@@ -207,6 +207,8 @@ func (a *answer) explain() string {
 		return "refused: text where a function needs a number"
 	case a.err != "":
 		return ""
+	case a.Suite == "text" && len(a.got) > len(a.want) && slices.ContainsFunc(a.got, hasTypographicValue):
+		return "punctuation and spaces outside ASCII separate words"
 	case len(a.want) == 0 && a.shown == 10 && has(`^ft.aggregate .* sortby `) && !has(` (limit|max) `):
 		return "SORTBY without a limit returns all rows"
 	case has(`return \d+ @`) && a.equalAfter(func(name, got, want string) bool { return want == "" || isSortKey(name, got, want) }):
@@ -248,4 +250,8 @@ func (a *answer) equalAfter(tolerated func(name, got, want string) bool) bool {
 		want = slices.Delete(want, i, i+1)
 	}
 	return len(want) == 0
+}
+
+func hasTypographicValue(r result) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r)), hasTypographic)
 }

@@ -128,7 +128,7 @@ func (s *search) occurrences(f *field, text string) (found []occurrence) {
 		position++
 		if t := s.ix.terms[f.number].get(word); t != nil && s.root.hasTerm(t.id) {
 			s.hold(valueSize)
-			found = append(found, occurrence{at, at + span(text[at:], inWord), position, t.id})
+			found = append(found, occurrence{at, at + wordLength(text[at:]), position, t.id})
 		}
 	}
 	return found
@@ -224,20 +224,22 @@ func surround(text string, fragment []occurrence, words, least, most int) (from,
 	context := words / 2 * wordSize
 	from, to = max(least, first.from-context), min(most, last.to+context+1)
 	for _, skipsWord := range []bool{true, false} {
-		for from < first.from && inWord(text[from]) == skipsWord {
+		for from < first.from && inWordAt(text, from) == skipsWord {
 			from++
 		}
-		for to > last.to+1 && inWord(text[to-1]) == skipsWord {
+		for to > last.to+1 && inWordAt(text, to-1) == skipsWord {
 			to--
 		}
 	}
-	return from, to
+	_, end := typographicAround(text, to-1)
+	return from, max(to, end)
 }
 
 // beginning returns at most n bytes of a text, and cuts no word.
 func (s *search) beginning(text string, n int) string {
 	if len(text) > n {
-		for n > 0 && inWord(text[n-1]) {
+		n, _ = typographicAround(text, n)
+		for n > 0 && inWordAt(text, n-1) {
 			n--
 		}
 		text = text[:n]

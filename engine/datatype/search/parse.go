@@ -1,16 +1,16 @@
 package search
 
-// The query parser: operators, text and attributes. A nil node stands for a clause that had only stop words.
+// The query parser: operators and attributes. A nil node stands for a clause that had only stop words.
 
 import (
 	"cmp"
 	"math"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/RoaringBitmap/roaring/v2"
-
-	"github.com/evald/evald/engine/glob"
 )
 
 type operator string
@@ -34,6 +34,7 @@ type node struct {
 	weight   float64
 	slop     int // of opAnd; negative: any distance
 	inOrder  bool
+	split    bool // of opAnd: the children are the words of one term, such as what’s
 
 	// A leaf matches the terms of its fields that are among words or in one of the ranges.
 	fields   []*field
@@ -88,23 +89,31 @@ func (q *query) parse(s *schema, text string) {
 // next is peek that also skips punctuation without a meaning.
 func (p *parser) next() byte {
 	for p.peek() != 0 && p.isSeparator() {
-		p.at++
+		_, n := utf8.DecodeRuneInString(p.rest())
+		p.at += n
 	}
 	return p.peek()
 }
 
-// isSeparator reports whether the next byte only separates words, as it does in documents.
+// isSeparator reports whether the next character only separates words, as it does in documents.
 func (p *parser) isSeparator() bool {
 	switch c, after := p.text[p.at], p.text[p.at+1:]; c {
 	case '=':
 		return !strings.HasPrefix(after, ">")
 	case '@', '$':
-		return after == "" || !inWord(after[0])
+		if wordLength(after) > 0 {
+			return false
+		}
+		name := unescape(after[:span(after, inWord)]) // it can begin with a typographic character
+		_, isParam := p.params[name]
+		return name == "" || !isParam && p.schema.field(name) == nil
 	case '\'':
-		withinWord := p.at > 0 && inWord(p.text[p.at-1]) && after != "" && inWord(after[0])
+		before, _ := utf8.DecodeLastRuneInString(p.text[:p.at])
+		withinWord := p.at > 0 && inWord(p.text[p.at-1]) && !unicode.IsSpace(before) && after != "" && inWord(after[0])
 		return p.dialect == 1 || withinWord || p.afterQuoted() < 0
 	default:
-		return strings.IndexByte("!#&+,./<>?^`\x7f", c) >= 0
+		r, _ := utf8.DecodeRuneInString(p.rest())
+		return unicode.IsSpace(r) || strings.IndexByte("!#&+,./<>?^`\x7f", c) >= 0
 	}
 }
 
@@ -113,16 +122,28 @@ func (p *parser) combine(op operator, list []*node) *node {
 	if len(list) <= 1 {
 		return cmp.Or(list...)
 	}
-	n := newNode(op, list...)
+	n := newNode(op)
 	n.slop, n.inOrder = p.slop, p.inOrder
+	for _, child := range list {
+		if op == opAnd && child.split { // SLOP and INORDER count each of its words
+			n.children = append(n.children, child.children...)
+		} else {
+			n.children = append(n.children, child)
+		}
+	}
 	return n
 }
 
 func (p *parser) expression() *node {
 	if p.dialect == 1 {
-		return p.intersection(func() *node { return p.union(p.unary) })
+		return p.unions("")
 	}
-	return p.union(func() *node { return p.intersection(p.unary) })
+	return p.union(func() *node { return p.intersection(p.unary, "") })
+}
+
+// unions reads an intersection in dialect 1, where | binds tighter than a space.
+func (p *parser) unions(until string) *node {
+	return p.intersection(func() *node { return p.union(p.unary) }, until)
 }
 
 func (p *parser) union(operand func() *node) *node {
@@ -134,9 +155,10 @@ func (p *parser) union(operand func() *node) *node {
 	return p.combine(opOr, list)
 }
 
-func (p *parser) intersection(operand func() *node) *node {
+// intersection reads operands up to the end of the group, or up to one that begins with a byte of until.
+func (p *parser) intersection(operand func() *node, until string) *node {
 	list := []*node{operand()}
-	for strings.IndexByte("\x00|)=", p.next()) < 0 {
+	for strings.IndexByte("\x00|)=", p.next()) < 0 && strings.IndexByte(until, p.peek()) < 0 {
 		list = append(list, operand())
 	}
 	return p.combine(opAnd, list)
@@ -147,7 +169,7 @@ func (p *parser) unary() *node {
 	defer p.leave()
 	if c := p.next(); c == '-' || c == '~' {
 		p.at++
-		n := p.unary()
+		n := p.operandOf(c)
 		switch {
 		case n == nil:
 			return nil
@@ -165,12 +187,24 @@ func (p *parser) unary() *node {
 	return n
 }
 
+// operandOf reads what -, ~ or a field's colon applies to. In dialect 1 that is more than the next clause, and differs between
+// them, as in RediSearch (TestPrecedence).
+func (p *parser) operandOf(operator byte) *node {
+	switch {
+	case p.dialect > 1:
+		return p.unary()
+	case operator == '-':
+		return p.unions(`-~"`)
+	case operator == '~':
+		return p.unions("~")
+	}
+	return p.union(p.unary)
+}
+
 func (p *parser) atom() *node {
 	switch c := p.next(); {
 	case p.accept("("):
-		scope := p.scope
 		n := p.expression()
-		p.scope = scope
 		p.expect(")")
 		return n
 	case c == '@':
@@ -183,23 +217,18 @@ func (p *parser) atom() *node {
 		return p.fuzzy()
 	case p.accept("ismissing("):
 		return p.missing()
-	case c == '*' && span(p.rest()[1:], inWord) == 0 && !strings.HasPrefix(p.rest(), "*$"):
+	case c == '*' && termLength(p.rest()[1:]) == 0 && !strings.HasPrefix(p.rest(), "*$"):
 		p.at++
 		return newNode(opAll)
 	}
-	list := []*node{p.term(p.wordOrParam)}
-	for p.dialect == 1 && inWord(p.next()) { // there, adjacent words bind tightest
-		list = append(list, p.term(p.wordOrParam))
+	if p.dialect > 1 || !p.plainWordFollows() {
+		return p.term(p.termOrParam)
+	}
+	var list []*node
+	for p.plainWordFollows() { // in dialect 1, adjacent words bind tightest
+		list = append(list, p.term(p.termOrParam))
 	}
 	return p.combine(opAnd, list)
-}
-
-func (p *parser) textNode(source string, words ...string) *node {
-	p.enter()
-	p.leave()
-	n := newNode(opText)
-	n.fields, n.source, n.words = p.scope, source, words
-	return n
 }
 
 // param counts each use of a parameter, because its value is normalized or copied for each.
@@ -207,115 +236,6 @@ func (p *parser) param() string {
 	s := p.scanner.param()
 	p.call.hold(len(s))
 	return s
-}
-
-func (p *parser) wordOrParam() string {
-	if p.peek() == '$' {
-		return p.param()
-	}
-	return p.word()
-}
-
-// quotedAffix reports whether "prefix"*, *"suffix" or *"infix"* follows.
-func (p *parser) quotedAffix() bool {
-	s := p.scanner
-	suffix := s.adjacent("*")
-	end := s.afterQuoted()
-	return p.dialect > 1 && end >= 0 && (suffix || strings.HasPrefix(s.text[end:], "*"))
-}
-
-func (p *parser) term(read func() string) *node {
-	from, n := p.mark(), p.textNode("")
-	p.pattern(n, fold, read)
-	n.source, n.stemmed = p.text[from:p.at], !p.verbatim && !p.noStems
-	if len(n.words) == 1 && p.isStopword(n.words[0]) {
-		return nil
-	}
-	if len(n.words) == 1 && !p.verbatim {
-		n.synonyms = p.synonymsOf(n.words[0])
-	}
-	return n
-}
-
-func (p *parser) isStopword(word string) bool { return !p.noStopwords && p.schema.stopwords[word] }
-
-// pattern adds a word, prefix*, *suffix, *infix* or w'wildcard' to a leaf.
-func (p *parser) pattern(n *node, normalize func(string) string, read func() string) {
-	if p.dialect > 1 && p.accept("w'") {
-		p.at--
-		at, text := p.at, p.quoted()
-		if value, ok := p.params[strings.TrimPrefix(text, "$")]; ok && strings.HasPrefix(text, "$") {
-			text = value
-		}
-		p.limitPattern(at, text)
-		pattern := []byte(strings.NewReplacer(`\\`, `\\`, `\[`, `\[`, `[`, `\[`).Replace(normalize(text)))
-		n.ranges = append(n.ranges, termRange{accept: func(s string) bool { return glob.Match(pattern, []byte(s)) }})
-		return
-	}
-	at, suffix := p.mark(), p.accept("*")
-	word := normalize(read())
-	p.call.hold(len(word))
-	switch prefix := p.adjacent("*"); {
-	case (prefix || suffix) && len(word) < p.minPrefix:
-		p.failAt(at, "ERR the pattern is shorter than MINPREFIX")
-	case prefix && suffix:
-		n.ranges = append(n.ranges, termRange{accept: func(s string) bool { return strings.Contains(s, word) }})
-	case suffix:
-		n.ranges = append(n.ranges, termRange{accept: func(s string) bool { return strings.HasSuffix(s, word) }})
-	case prefix:
-		n.ranges = append(n.ranges, termRange{from: word, to: afterPrefix(word)})
-	default:
-		n.words = append(n.words, word)
-	}
-}
-
-// afterPrefix returns the first string after all that begin with s, or "" if there is none.
-func afterPrefix(s string) string {
-	for i := len(s) - 1; i >= 0; i-- {
-		if s[i] < 0xff {
-			return s[:i] + string([]byte{s[i] + 1})
-		}
-	}
-	return ""
-}
-
-func (p *parser) limitPattern(at int, text string) {
-	if len(text) > maxWord {
-		fail("ERR the pattern at offset %d exceeds %d bytes", at, maxWord)
-	}
-}
-
-func (p *parser) fuzzy() *node {
-	from, edits := p.at, 0
-	for edits < 3 && p.adjacent("%") {
-		edits++
-	}
-	word := fold(p.wordOrParam())
-	p.limitPattern(from, word)
-	p.expect(strings.Repeat("%", edits))
-	n := p.textNode(p.text[from:p.at])
-	n.ranges = []termRange{{accept: func(s string) bool { return withinEdits(word, s, edits) }}}
-	return n
-}
-
-func (p *parser) phrase() *node {
-	from := p.at + 1
-	text := p.quoted()
-	if text == "" {
-		p.requireEmpty(from-1, p.scope)
-		return p.textNode(`""`, "")
-	}
-	var list []*node
-	for at, word := range tokens(text) {
-		if !p.isStopword(word) {
-			list = append(list, p.textNode(word, word))
-		} else if p.dialect == 1 {
-			p.failAt(from+at, "Syntax error")
-		}
-	}
-	n := cmp.Or(p.combine(opAnd, list), newNode(opOr))
-	n.slop, n.inOrder = 0, true
-	return n
 }
 
 func (p *parser) requireEmpty(at int, fields []*field) {
@@ -330,6 +250,7 @@ func (p *parser) attributes(n *node) {
 		p.at = from
 		return
 	}
+	n.split = false
 	for !p.accept("}") {
 		p.expect("$")
 		name := p.word()

@@ -66,22 +66,21 @@ func (p *parser) fieldClause() *node {
 		return p.tags(p.resolve(at, name, tagField))
 	case len(names) == 1 && p.accept("["):
 		return p.brackets(at, name)
-	case p.dialect > 1: // in dialect 1 the field applies to the rest of the group
-		defer func(scope []*field) { p.scope = scope }(p.scope)
 	}
+	defer func(scope []*field) { p.scope = scope }(p.scope)
 	p.scope = nil
 	for _, name := range names {
 		if f := p.resolve(at, name, textField); p.searches(f) && !slices.Contains(p.scope, f) {
 			p.scope = append(p.scope, f)
 		}
 	}
-	return p.unary()
+	return p.operandOf(':')
 }
 
 func (p *parser) tags(f *field) *node {
 	n, at := leaf(opTerms, f), p.at
 	for more := true; more; more = p.accept("|") {
-		p.pattern(n, f.normalize, p.tag)
+		n.add(p.pattern(f.normalize, p.tag))
 	}
 	p.expect("}")
 	if slices.Contains(n.words, "") {

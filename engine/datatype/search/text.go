@@ -5,6 +5,7 @@ package search
 import (
 	"iter"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/blevesearch/snowballstem"
@@ -56,8 +57,67 @@ func fold(s string) string {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
+// inWord reports whether a byte can be part of a name or a query's term. Typographic characters can, so they are never syntax.
 func inWord(c byte) bool {
 	return 'a' <= c|0x20 && c|0x20 <= 'z' || isDigit(c) || c == '_' || c == '\\' || c >= utf8.RuneSelf
+}
+
+// isTypographic reports whether r is punctuation or a space outside ASCII. These separate words, even after a backslash.
+// Connectors, such as a wide underscore, do not.
+func isTypographic(r rune) bool {
+	return r >= utf8.RuneSelf && (unicode.IsPunct(r) && !unicode.Is(unicode.Pc, r) || unicode.IsSpace(r) || r == '\u200b' || r == '\ufeff')
+}
+
+func hasTypographic(s string) bool { return strings.ContainsFunc(s, isTypographic) }
+
+// typographicLength returns the length of the typographic character with which s begins, or 0.
+func typographicLength(s string) int {
+	if r, n := utf8.DecodeRuneInString(s); isTypographic(r) {
+		return n
+	}
+	return 0
+}
+
+// typographicAround returns the bounds of the typographic character that has the byte s[i], or else i twice.
+func typographicAround(s string, i int) (from, to int) {
+	for from = i; from >= max(0, i-utf8.UTFMax+1); from-- {
+		if to = from + typographicLength(s[from:]); to > i {
+			return from, to
+		}
+	}
+	return i, i
+}
+
+// inWordAt reports whether the byte s[i] of a document is part of a word.
+func inWordAt(s string, i int) bool {
+	from, to := typographicAround(s, i)
+	return from == to && inWord(s[i])
+}
+
+// wordLength returns the length of the word with which a document's text begins.
+func wordLength(s string) int {
+	i := 0
+	for ; i < len(s) && inWord(s[i]); i++ {
+		at := i
+		if s[i] == '\\' {
+			i++
+		}
+		if i < len(s) && s[i] >= utf8.RuneSelf && typographicLength(s[i:]) > 0 {
+			return at
+		}
+	}
+	return min(i, len(s))
+}
+
+// wordsOf iterates over the normalized words of a term or a synonym, which has no escapes.
+func wordsOf(s string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for word := range strings.FieldsFuncSeq(s, isTypographic) {
+			if !yield(fold(word)) {
+				return
+			}
+		}
+	}
 }
 
 // span returns the length of the prefix of s whose bytes are accepted or escaped.
@@ -105,13 +165,15 @@ func tokens(s string) iter.Seq2[int, string] {
 			}
 			word := s[i : i+n]
 			if i+n < len(s) && inWord(s[i+n]) { // it may need normalizing
-				n += span(s[i+n:], inWord)
+				n += wordLength(s[i+n:])
 				word = fold(unescape(s[i : i+n]))
 			}
 			if n > 0 && !yield(i, word) {
 				return
 			}
-			i += n
+			if i += n; i < len(s) && s[i] >= utf8.RuneSelf {
+				i += typographicLength(s[i:]) - 1
+			}
 		}
 	}
 }
