@@ -1,12 +1,15 @@
 package types_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
+	"github.com/evald/evald/tests/testutil/testseed"
 )
 
 const money = `#!lua name=money
@@ -53,6 +56,37 @@ function money.back(cents) end
 	}
 	if strings.Contains(files["exports.lua"], "none") || strings.Contains(files["exports.lua"], "broken") {
 		t.Errorf("libraries that export nothing are described: %s", files["exports.lua"])
+	}
+}
+
+// Any word can name a library or an export, and there can be more libraries than a Lua function has variables.
+func TestFilesWithAnyName(t *testing.T) {
+	words := strings.Fields(`and break do else elseif end false for function goto if in local nil not or repeat return then true until while
+		library redis string self _ _G 2fa 7`)
+	comments := []string{"", "-- ]] '\" \\\n", "--[[ caf\xe9 ]]\n", "--[==[\n-- end\n--]==]\n"}
+	random := rand.New(rand.NewPCG(testseed.First(), 0))
+	var libraries []types.Library
+	for i := range 250 {
+		name, source := fmt.Sprint("lib", i), "local m = {}\n"
+		if i < len(words) {
+			name = words[i]
+		}
+		for _, export := range []string{words[i%len(words)], words[random.IntN(len(words))]} {
+			value := []string{"function(a, ...) end", "1", "{}", "true"}[random.IntN(4)]
+			source += fmt.Sprintf("%sm['%s'] = %s\n", comments[random.IntN(len(comments))], export, value)
+		}
+		libraries = append(libraries, types.Library{name, source + "redis.export(m)"})
+	}
+	libraries = append(libraries, types.Library{"until", "redis.export{['end'] = function(at) end, next = function() end}"})
+	files := types.Files(command.NewTable(), libraries)
+	for name, text := range files {
+		if _, err := syntax.Parse(text, "@"+name); err != nil {
+			t.Error(err)
+		}
+	}
+	const want = "---@class library.until\nlocal library = {}\n\nlibrary['end'] = function(at) end\n\nfunction library.next() end\n"
+	if got := files["exports.lua"]; !strings.Contains(got, want) || strings.Count(got, "---@class ") != len(libraries) {
+		t.Errorf("exports.lua lacks a library, or\n%s", want)
 	}
 }
 

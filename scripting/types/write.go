@@ -65,24 +65,37 @@ func describeExports(lib Library) string {
 	if table == nil {
 		return ""
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n---@class library.%s\nlocal %s = {}\n", lib.Name, lib.Name)
+	variable := lib.Name
+	if !isIdentifier(variable) {
+		variable = "library"
+	}
+	var b strings.Builder // the block ends the variable's scope: Lua allows 200 at a time
+	fmt.Fprintf(&b, "\ndo\n---@class library.%s\nlocal %s = {}\n", lib.Name, variable)
 	for _, f := range members(tree, table) {
 		value := syntax.Follow(f.value)
 		comment := commentAbove(lib.Source, f.place)
 		if comment == "" {
 			comment = commentAbove(lib.Source, value.Pos())
 		}
-		if fn, ok := value.(*syntax.Function); ok {
-			fmt.Fprintf(&b, "\n%sfunction %s.%s(%s) end\n", comment, lib.Name, f.name, parameters(fn))
-		} else {
-			fmt.Fprintf(&b, "\n%s%s.%s = %s\n", comment, lib.Name, f.name, constant(value))
+		switch fn, isFunction := value.(*syntax.Function); {
+		case !isIdentifier(f.name):
+			fmt.Fprintf(&b, "\n%s%s['%s'] = %s\n", comment, variable, f.name, constant(value))
+		case isFunction:
+			fmt.Fprintf(&b, "\n%sfunction %s.%s(%s) end\n", comment, variable, f.name, parameters(fn))
+		default:
+			fmt.Fprintf(&b, "\n%s%s.%s = %s\n", comment, variable, f.name, constant(value))
 		}
 	}
-	return b.String()
+	return b.String() + "end\n"
 }
 
-// isName reports whether a field can be written behind a dot.
+// isIdentifier reports whether s can name a variable, or be written behind a dot.
+func isIdentifier(s string) bool {
+	_, err := syntax.Parse("local "+s, "@")
+	return isName(s) && err == nil
+}
+
+// isName reports whether s is an identifier or a keyword.
 func isName(s string) bool {
 	for i, c := range []byte(s) {
 		if c != '_' && (c|0x20 < 'a' || c|0x20 > 'z') && (i == 0 || c < '0' || c > '9') {
@@ -105,7 +118,9 @@ func parameters(f *syntax.Function) string {
 
 // constant returns a value of the same type.
 func constant(e syntax.Expr) string {
-	switch e.(type) {
+	switch e := e.(type) {
+	case *syntax.Function:
+		return "function(" + parameters(e) + ") end"
 	case *syntax.String:
 		return "''"
 	case *syntax.Number:
