@@ -18,10 +18,10 @@ import (
 //go:embed template module
 var template embed.FS
 
-var libraryNames = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+var libraryNames = regexp.MustCompile(`^\w+$`)
 
 // Create makes a folder with a function, a test, a README and settings, and returns their paths. The folder's name becomes
-// that of the library. An existing folder is refused.
+// that of the library, and of its file unless that would mark a test. An existing folder is refused.
 func Create(dir string) (files []string, err error) { return create(dir, "template") }
 
 // CreateModule is Create for a module with a data type and commands, which are also named after the folder.
@@ -39,7 +39,7 @@ const builtinNames = `admin all array bf bitmap blocking bloom cf cms connection
 func moduleName(library string) string {
 	const longest = 32
 	name := strings.ToLower(library)
-	if strings.HasPrefix(name, "_") || slices.Contains(strings.Fields(builtinNames), name) {
+	if name[0] < 'a' || slices.Contains(strings.Fields(builtinNames), name) {
 		name = "my" + name
 	}
 	if len(name) > longest {
@@ -52,7 +52,7 @@ func moduleName(library string) string {
 func create(dir, from string, renames ...string) (files []string, err error) {
 	name := filepath.Base(dir)
 	if !libraryNames.MatchString(name) {
-		return nil, fmt.Errorf("%q is not a valid library name: use letters, digits and _", name)
+		return nil, fmt.Errorf("%q is not a valid library name: use ASCII letters, digits and _", name)
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
@@ -62,17 +62,26 @@ func create(dir, from string, renames ...string) (files []string, err error) {
 	} else if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil { // such as a file name that is too long
+			_ = os.RemoveAll(dir)
+		}
+	}()
 	entries, err := template.ReadDir(from)
 	if err != nil {
 		return nil, err
 	}
-	replacer := strings.NewReplacer(append(renames, "NAME", name)...)
+	stem := name
+	if IsTest(name + ".lua") {
+		stem += "_lib"
+	}
+	replacer := strings.NewReplacer(append(renames, "NAME.lua", stem+".lua", "NAME"+TestSuffix, stem+TestSuffix, "NAME", name)...)
 	for _, e := range entries {
 		text, err := template.ReadFile(from + "/" + e.Name())
 		if err != nil {
 			return nil, err
 		}
-		file := filepath.Join(dir, strings.ReplaceAll(e.Name(), "NAME", name))
+		file := filepath.Join(dir, replacer.Replace(e.Name()))
 		if err := os.WriteFile(file, []byte(replacer.Replace(string(text))), 0o644); err != nil {
 			return nil, err
 		}
