@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -78,6 +79,8 @@ func describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, err
 				return nil, inOriginal(p.Dir, lib, h.Problems[0])
 			case len(h.Reply.Values) == 0:
 				bare = append(bare, h.Name)
+			case generate.NotUTF8(h.Pattern) != "":
+				return nil, inOriginal(p.Dir, lib, encodingError(lib.Source, h))
 			default:
 				functions = append(functions, h.Pattern)
 			}
@@ -93,6 +96,16 @@ func describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, err
 		return nil, errors.New("no function in " + p.Dir + " has a header with @reply")
 	}
 	return libs, nil
+}
+
+// encodingError returns the error for a header with a text that is not UTF-8.
+func encodingError(source string, h scripts.Header) error {
+	word, lines, line := generate.NotUTF8(h.Pattern), strings.Split(source, "\n"), h.Line
+	for line > 1 && strings.HasPrefix(strings.TrimSpace(lines[line-2]), "--") { // the description comes before the fields
+		line--
+	}
+	line += max(0, slices.IndexFunc(lines[line-1:], func(s string) bool { return strings.Contains(s, word) }))
+	return scripts.HeaderError{Line: line, Text: fmt.Sprintf("%q in the header of %s is not UTF-8: save the file as UTF-8", word, h.Name)}
 }
 
 // inOriginal puts the original file before an error of check.Headers, which begins with a line of the flattened source.

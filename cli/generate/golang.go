@@ -42,11 +42,14 @@ func goNaming() naming {
 			return names
 		},
 		method: goName, input: goName, output: goName, joinsGroups: true,
-		failure: func(code string) string { return "Err" + code }, reserved: "ErrUnknownOutcome",
+		failure: func(code string) string { return "Err" + code }, reserved: goReserved,
 	}
 }
 
-func goClass(name string) string { return className(goCase(name), "UnknownOutcomeError WithCallID") }
+// goReserved are the names that the template exports.
+const goReserved = "ErrUnknownOutcome UnknownOutcomeError WithCallID"
+
+func goClass(name string) string { return className(goCase(name), goReserved) }
 
 func goName(name string) string { return goCase(identifier(name)) }
 

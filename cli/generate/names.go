@@ -9,9 +9,13 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/evald/evald/scripts"
 )
+
+// The lists of reserved names are part of the clients' API, so a template that needs another global name qualifies it.
+// TestEveryWordCompiles tries each word of the templates.
 
 // among reports whether name is one of the space-separated words.
 func among(name, words string) bool { return slices.Contains(strings.Fields(words), name) }
@@ -32,10 +36,36 @@ func identifier(name string) string {
 	return name
 }
 
+// texts returns the prose of a header that clients show.
+func texts(f *scripts.Pattern) []*string {
+	list := []*string{&f.Purpose, &f.Reply.Nil, &f.Deprecated}
+	for i := range f.Errors {
+		list = append(list, &f.Errors[i].Text)
+	}
+	for _, params := range [][]scripts.Param{f.Keys, f.Args, f.Reply.Values} {
+		for i := range params {
+			list = append(list, &params[i].Text)
+		}
+	}
+	return list
+}
+
+// NotUTF8 returns a word of a header that a client would show, but cannot, because its source must be UTF-8. It is "" if there is none.
+func NotUTF8(f scripts.Pattern) string {
+	for _, text := range texts(&f) {
+		for word := range strings.FieldsSeq(*text) {
+			if !utf8.ValidString(word) {
+				return word
+			}
+		}
+	}
+	return ""
+}
+
 // escaped returns a copy of libs whose texts are single printable lines that cannot end a comment or docstring.
 func escaped(libs []Library, escape *strings.Replacer) []Library {
 	text := func(s string) string {
-		return escape.Replace(strings.Map(func(r rune) rune { // invalid UTF-8 becomes U+FFFD
+		return escape.Replace(strings.Map(func(r rune) rune {
 			if r == '\ufeff' || unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
 				return ' '
 			}
@@ -47,16 +77,10 @@ func escaped(libs []Library, escape *strings.Replacer) []Library {
 		libs[i].Functions = slices.Clone(libs[i].Functions)
 		for j := range libs[i].Functions {
 			f := &libs[i].Functions[j]
-			f.Purpose, f.Reply.Nil, f.Errors = text(f.Purpose), text(f.Reply.Nil), slices.Clone(f.Errors)
-			f.Deprecated = text(f.Deprecated)
-			for k := range f.Errors {
-				f.Errors[k].Text = text(f.Errors[k].Text)
-			}
-			for _, params := range []*[]scripts.Param{&f.Keys, &f.Args, &f.Reply.Values} {
-				*params = slices.Clone(*params)
-				for k, p := range *params {
-					(*params)[k].Text = text(p.Text)
-				}
+			f.Keys, f.Args = slices.Clone(f.Keys), slices.Clone(f.Args)
+			f.Reply.Values, f.Errors = slices.Clone(f.Reply.Values), slices.Clone(f.Errors)
+			for _, s := range texts(f) {
+				*s = text(*s)
 			}
 		}
 	}
@@ -119,12 +143,12 @@ func (n naming) check(libs []Library) error {
 	s := scopes{owners: map[[2]string]string{}, joinsGroups: n.joinsGroups}
 	for _, lib := range libs {
 		if !libraryName.MatchString(lib.Name) {
-			return fmt.Errorf("library name %q: use only letters, digits and _", lib.Name)
+			return fmt.Errorf("library name %q: use only ASCII letters, digits and _", lib.Name)
 		}
 		s.declare("", "library "+lib.Name, n.library(lib.Name)...)
 		for _, f := range lib.Functions {
 			if !libraryName.MatchString(f.Name) {
-				return fmt.Errorf("function name %q: use only letters, digits and _", f.Name)
+				return fmt.Errorf("function name %q: use only ASCII letters, digits and _", f.Name)
 			}
 			function := lib.Name + "." + f.Name
 			s.declare("", "function "+function, n.function(f)...)

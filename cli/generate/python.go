@@ -3,6 +3,7 @@ package generate
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"text/template"
 
@@ -12,7 +13,31 @@ import (
 func python(libs []Library) template.FuncMap {
 	m := newPyModule(libs)
 	return template.FuncMap{"signature": pySignature, "tuples": m.tuples, "reply": m.reply, "read": m.readAll,
-		"list": pyList, "source": pySource, "class": pyClass, "method": pyName}
+		"list": pyList, "source": pySource, "class": pyClass, "method": pyName, "inClass": pyInClass(libs)}
+}
+
+var pyToken = regexp.MustCompile(`"[^"]*"|\w+:?`)
+
+// pyQualified changes annotations so that type checkers do not take a member of the class, such as list, for the built-in type.
+func pyQualified(annotations string, members map[string]bool) string {
+	return pyToken.ReplaceAllStringFunc(annotations, func(token string) string {
+		if members[token] && among(token, "bool float int list str tuple") {
+			return "builtins." + token
+		}
+		return token
+	})
+}
+
+// pyInClass returns pyQualified for the methods of a library.
+func pyInClass(libs []Library) func(Library, string) string {
+	methods := map[string]map[string]bool{}
+	for _, lib := range libs {
+		methods[lib.Name] = map[string]bool{}
+		for _, f := range lib.Functions {
+			methods[lib.Name][f.Name] = true
+		}
+	}
+	return func(lib Library, annotations string) string { return pyQualified(annotations, methods[lib.Name]) }
 }
 
 // pyModule has the classes of the libraries in one generated module. They share a namespace with those of replies.
@@ -182,18 +207,23 @@ func (m pyModule) tuples(p scripts.Pattern) string {
 		return ""
 	}
 	var rows, own strings.Builder
+	fields := map[string]bool{}
+	for _, v := range p.Reply.Values {
+		fields[v.Name], fields[v.Group] = true, true
+	}
 	for _, v := range p.Reply.Values {
 		to, kind := &own, pyValue(v)
 		switch {
 		case v.Group != "" && rows.Len() == 0:
 			fmt.Fprintf(&rows, "class %sRow(NamedTuple):\n", m.tuple(p.Name))
-			fmt.Fprintf(&own, "    %s: list[%sRow]\n", pyName(v.Group), m.tuple(p.Name))
+			fmt.Fprintf(&own, "    %s: %s[%sRow]\n", pyName(v.Group), pyQualified("list", fields), m.tuple(p.Name))
 			fallthrough
 		case v.Group != "":
 			to = &rows
 		case v.Repeated:
 			kind = "list[" + kind + "]"
 		}
+		kind = pyQualified(kind, fields)
 		if v.Name == "count" || v.Name == "index" { // so are methods of tuples called
 			kind += "  # type: ignore[assignment]"
 		}

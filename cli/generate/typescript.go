@@ -39,6 +39,15 @@ func tsMethod(name string) string {
 	return camel(name)
 }
 
+// tsField returns the member for a parameter or a group. One that may be left out avoids the names that every object inherits.
+func tsField(name string, optional bool) string {
+	name = camel(name)
+	if optional && among(name, "constructor hasOwnProperty isPrototypeOf propertyIsEnumerable toLocaleString toString valueOf") {
+		return name + "_"
+	}
+	return name
+}
+
 // tsType returns the type of one value.
 func tsType(p scripts.Param) string {
 	if list := words(p.Unit); list != nil {
@@ -84,7 +93,7 @@ func tsInput(p scripts.Pattern) string {
 		if optional {
 			mark = "?"
 		}
-		fmt.Fprintf(&b, "%s/** %s */\n%s%s%s: %s;\n", indent, comment(q), indent, camel(q.Name), mark, kind)
+		fmt.Fprintf(&b, "%s/** %s */\n%s%s%s: %s;\n", indent, comment(q), indent, tsField(q.Name, optional), mark, kind)
 	}
 	for _, list := range [][]scripts.Param{p.GivenKeys(), p.Args} {
 		for _, q := range list {
@@ -101,7 +110,7 @@ func tsInput(p scripts.Pattern) string {
 			if group[0].Optional {
 				mark = "?"
 			}
-			fmt.Fprintf(&b, "    %s%s: readonly {\n", camel(group[0].Group), mark)
+			fmt.Fprintf(&b, "    %s%s: readonly {\n", tsField(group[0].Group, group[0].Optional), mark)
 			for _, q := range group {
 				member("      ", q, tsArgument(q), false)
 			}
@@ -191,11 +200,12 @@ func tsList(f scripts.Pattern, params []scripts.Param) string {
 		}
 	}
 	for _, q := range p.optional {
-		value := "o." + camel(q.Name)
+		name := tsField(q.Name, true)
+		value := "o." + name
 		if encoder := tsEncoder(q); encoder != "text" {
 			value += " == null ? undefined : " + encoder + "(" + value + ")"
 		}
-		option := "['" + camel(q.Name) + "', " + value
+		option := "['" + name + "', " + value
 		if q.Default != "" {
 			option += ", '" + q.Default + "'"
 		}
@@ -213,13 +223,13 @@ func tsList(f scripts.Pattern, params []scripts.Param) string {
 // tsRest returns the expression for what repeats to the end of a call.
 func tsRest(rest []scripts.Param) string {
 	first := rest[0]
-	name, each := camel(first.Name), "map("+tsEncoder(first)+")"
+	name, each := tsField(first.Name, first.Optional), "map("+tsEncoder(first)+")"
 	if first.Group != "" {
 		var row []string
 		for _, q := range rest {
 			row = append(row, tsEncoder(q)+"(row."+camel(q.Name)+")")
 		}
-		name, each = camel(first.Group), "flatMap((row) => ["+strings.Join(row, ", ")+"])"
+		name, each = tsField(first.Group, first.Optional), "flatMap((row) => ["+strings.Join(row, ", ")+"])"
 	}
 	if first.Optional {
 		return "...(o." + name + " ?? [])." + each

@@ -75,7 +75,6 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 
 // randomClients writes clients into files with that extension.
 func randomClients(t *testing.T, language, extension string) (paths []string) {
-	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(testseed.FirstOr(1), 0))
 	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error " +
 		"shop bad_error err_bad function_error symbol")
@@ -86,11 +85,7 @@ func randomClients(t *testing.T, language, extension string) (paths []string) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		path := fmt.Sprintf("%s/f%d.%s", dir, len(paths), extension)
-		if err := os.WriteFile(path, source, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		paths = append(paths, path)
+		paths = append(paths, writeClient(t, extension, source))
 	}
 	return paths
 }
@@ -98,28 +93,43 @@ func randomClients(t *testing.T, language, extension string) (paths []string) {
 // RAN is defined nowhere, so text that has become code does not compile.
 func TestRandomHeadersCompile(t *testing.T) {
 	t.Parallel()
-	t.Run("go", func(t *testing.T) {
-		files := token.NewFileSet() // the type checker alone: go build takes a second for each client
-		config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
-			return os.Open(strings.TrimSpace(command(t, ".", nil, "go", "list", "-export", "-f", "{{.Export}}", path)))
-		})}
-		for _, path := range randomClients(t, "go", "go") {
-			file, err := parser.ParseFile(files, path, nil, 0)
-			if err == nil {
-				_, err = config.Check("functions", files, []*ast.File{file}, nil)
-			}
-			if err != nil {
-				t.Error(err)
-			}
+	t.Run("go", func(t *testing.T) { compileGo(t, randomClients(t, "go", "go")) })
+	t.Run("ts", func(t *testing.T) { compileTS(t, randomClients(t, "ts", "ts")) })
+	t.Run("python", func(t *testing.T) { compilePython(t, randomClients(t, "python", "py")) })
+}
+
+func writeClient(t *testing.T, extension string, source []byte) (path string) {
+	path = filepath.Join(t.TempDir(), "client."+extension)
+	if err := os.WriteFile(path, source, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func compileGo(t *testing.T, paths []string) {
+	files := token.NewFileSet() // the type checker alone: go build takes a second for each client
+	config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(strings.TrimSpace(command(t, ".", nil, "go", "list", "-export", "-f", "{{.Export}}", path)))
+	})}
+	for _, path := range paths {
+		file, err := parser.ParseFile(files, path, nil, 0)
+		if err == nil {
+			_, err = config.Check("functions", files, []*ast.File{file}, nil)
 		}
-	})
-	t.Run("ts", func(t *testing.T) {
-		args := []string{filepath.Join(buildTS(t), "node_modules/typescript/bin/tsc"), "--noEmit", "--strict",
-			"--skipLibCheck", "--target", "es2022", "--lib", "es2022"}
-		command(t, t.TempDir(), nil, "node", append(args, randomClients(t, "ts", "ts")...)...)
-	})
-	t.Run("python", func(t *testing.T) {
-		const check = `
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func compileTS(t *testing.T, paths []string) {
+	args := []string{filepath.Join(buildTS(t), "node_modules/typescript/bin/tsc"), "--noEmit", "--strict",
+		"--skipLibCheck", "--target", "es2022", "--lib", "es2022"}
+	command(t, t.TempDir(), nil, "node", append(args, paths...)...)
+}
+
+func compilePython(t *testing.T, paths []string) {
+	const check = `
 import ast, runpy, sys
 for path in sys.argv[1:]:
     tree = ast.parse(open(path, "rb").read(), path)
@@ -128,11 +138,9 @@ for path in sys.argv[1:]:
         if isinstance(node, (ast.Module, ast.ClassDef)):
             names = [n.name for n in node.body if hasattr(n, "name")]
             names += [n.target.id for n in node.body if isinstance(n, ast.AnnAssign)]
-            names += [a.name for n in node.body if isinstance(n, ast.ImportFrom) for a in n.names]
-            assert len(names) == len(set(names)), names
+            names += [a.asname or a.name for n in node.body if isinstance(n, ast.ImportFrom) for a in n.names]
+            assert len(names) == len(set(names)), {n for n in names if names.count(n) > 1}
     runpy.run_path(path)
 `
-		args := append([]string{"-W", "error", "-c", check}, randomClients(t, "python", "py")...)
-		command(t, ".", nil, pythons(t, "ast")[0], args...)
-	})
+	command(t, ".", nil, pythons(t, "ast")[0], append([]string{"-W", "error", "-c", check}, paths...)...)
 }

@@ -324,7 +324,7 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
 
   /** Subscribes once, and resolves to the reason why that has ended. */
   const listen = () => new Promise<any>((resolve) => {
-    let node: any, sub: ReturnType<typeof subscriber> | undefined, ended = false, served = false, silent = 0;
+    let node: any, sub: globalThis.ReturnType<typeof subscriber> | undefined, ended = false, served = false, silent = 0;
     const end = (error: unknown) => {
       if (ended) return;
       ended = true;

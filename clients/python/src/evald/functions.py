@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import builtins
 import copy
 import enum
 import json
@@ -43,9 +44,9 @@ _IDEMPOTENT: list[str] = [
 try:
     from redis.exceptions import ConnectionError as _ConnectionError, TimeoutError as _TimeoutError
     from redis.exceptions import ResponseError as _ResponseError
-except ImportError:  # another driver with execute_command
+except builtins.ImportError:  # another driver with execute_command
     if not TYPE_CHECKING:
-        _ConnectionError, _TimeoutError = ConnectionError, TimeoutError
+        _ConnectionError, _TimeoutError = builtins.ConnectionError, builtins.TimeoutError
 
         class _ResponseError(Exception):
             pass
@@ -94,7 +95,7 @@ class _Session:
     @staticmethod
     def take(idle: list[_Session]) -> _Session:
         """Takes the most recently used session, unless the process was forked or may have been cloned from a snapshot since."""
-        with suppress(IndexError):
+        with suppress(builtins.IndexError):
             last = idle.pop()
             if last.pid == os.getpid() and time.time() - last.used < _RETRY_WINDOW:
                 return last
@@ -206,7 +207,7 @@ class EvaldSender:
         command = _Fcall.of(resend=True, call_id=session.next_id())
         try:
             return self._deliver(command, f"{name}@{command.call_id}", *rest)
-        except BaseException as error:
+        except builtins.BaseException as error:
             command.lost = command.lost or not isinstance(error, Exception)  # cancelled
             raise
         finally:
@@ -313,7 +314,7 @@ class AsyncEvaldSender:
         command = _Fcall.of(resend=True, call_id=session.next_id())
         try:
             return await self._deliver(command, f"{name}@{command.call_id}", *rest)
-        except BaseException as error:
+        except builtins.BaseException as error:
             command.lost = command.lost or not isinstance(error, Exception)  # cancelled
             raise
         finally:
@@ -359,7 +360,7 @@ class AsyncEvaldSender:
         # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
         try:
             await client.initialize()
-        except IndexError:  # redis-py 7 keeps the old roles of known nodes, and so finds no primary after a failover
+        except builtins.IndexError:  # redis-py 7 keeps the old roles of known nodes, and so finds no primary after a failover
             client.nodes_manager.nodes_cache.clear()
             await client.initialize()
         node = client.get_node_from_key(words[2] if words[1] else "")
@@ -451,7 +452,7 @@ def _raise_declared(function: str, error: Exception) -> None:
             raise kind(*error.args) from None
 
 
-class _UndeclaredError(ValueError, KeyError):
+class _UndeclaredError(ValueError, builtins.KeyError):
     __str__ = Exception.__str__  # without KeyError's quotes
 
 
@@ -597,7 +598,7 @@ _LIVE_RETRYABLE = re.compile(
 def _live_word(word: bytes) -> Any:
     try:
         return word.decode()
-    except UnicodeDecodeError:
+    except builtins.UnicodeDecodeError:
         return {"base64": base64.b64encode(word).decode()}
 
 
@@ -627,7 +628,7 @@ class _LiveState:
         try:
             body = json.loads(message["data"])
             body["hash"]
-        except (ValueError, LookupError, TypeError):
+        except (ValueError, builtins.LookupError, TypeError):
             raise _ResponseError("the message is not from a live query") from None
         if "error" in body:
             raise _ResponseError(re.sub("^ERR ", "", body["error"]))
