@@ -84,9 +84,30 @@ type scriptLimits struct {
 	maxMemory  int64 // bytes; 0: the server's
 }
 
+// Shebang has the words of a script's first line, up to the first one that is refused.
+type Shebang struct {
+	Options, Flags []string // their names
+	// After an error, one of these may have the word that caused it.
+	BadOption, BadFlag string
+}
+
+// ReadShebang reads a script's first line. The error is the reply of EVAL.
+func ReadShebang(src string) (s Shebang, err error) {
+	_, _, err = s.parse(src)
+	return s, err
+}
+
+// CheckLibraryShebang returns the error of FUNCTION LOAD for a library's first line, or nil.
+func CheckLibraryShebang(src string) error {
+	_, _, err := parseLibrary(src)
+	return err
+}
+
 // parseScript reads the shebang of an EVAL script: "#!lua [flags=a,b] [max-runtime=ms] [max-memory=bytes]".
 // The two limits are an extension.
-func parseScript(src string) (l scriptLimits, body string, err error) {
+func parseScript(src string) (l scriptLimits, body string, err error) { return new(Shebang).parse(src) }
+
+func (s *Shebang) parse(src string) (l scriptLimits, body string, err error) {
 	h, body, ok := splitShebang(src)
 	if !ok {
 		return scriptLimits{flags: flagCompat}, src, nil
@@ -101,9 +122,11 @@ func parseScript(src string) (l scriptLimits, body string, err error) {
 		return l, "", command.Error("ERR Unexpected engine in script shebang: #!" + h.engine)
 	}
 	for _, o := range h.options {
+		s.Options = append(s.Options, o.name)
 		if o.name == "max-runtime" || o.name == "max-memory" {
 			n, err := strconv.ParseInt(o.value, 10, 64)
 			if err != nil || n <= 0 {
+				s.BadOption = o.text
 				return l, "", command.Error("ERR Invalid value of lua shebang option: " + o.text)
 			}
 			if o.name == "max-runtime" {
@@ -114,6 +137,7 @@ func parseScript(src string) (l scriptLimits, body string, err error) {
 			continue
 		}
 		if o.name != "flags" {
+			s.BadOption = o.text
 			return l, "", command.Error("ERR Unknown lua shebang option: " + o.text)
 		}
 		if o.value == "" {
@@ -122,9 +146,11 @@ func parseScript(src string) (l scriptLimits, body string, err error) {
 		for _, name := range strings.Split(o.value, ",") {
 			f, known := flagNames[name]
 			if !known || f == flagOwner || f == flagCheckKeys {
+				s.BadFlag = name
 				return l, "", command.Error("ERR Unexpected flag in script shebang: " + name)
 			}
 			l.flags |= f
+			s.Flags = append(s.Flags, name)
 		}
 	}
 	return l, body, nil

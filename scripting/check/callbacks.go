@@ -36,19 +36,24 @@ func (u *unit) callbacks() {
 		}
 		return true
 	})
-	member := func(place int, of syntax.Expr, name string) {
+	members := func(of syntax.Expr) (what string, names []string) {
 		if n, ok := syntax.Follow(of).(*syntax.Name); ok && events[n.Var] != nil {
-			u.among(place, "the event", name, events[n.Var])
+			return "the event", events[n.Var]
 		} else if callbackKind(of) == "Timer" {
-			u.among(place, "a timer", name, types.CallbackAPI("Timer"))
+			return "a timer", types.CallbackAPI("Timer")
 		}
+		return "", nil
 	}
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Index:
-			member(n.Pos(), n.X, text(n.Key))
+			if what, names := members(n.X); what != "" && text(n.Key) != "" && !slices.Contains(names, text(n.Key)) {
+				u.absentFields[n] = absentField{n.Pos(), what + " has no '" + text(n.Key) + "'", names}
+			}
 		case *syntax.Call:
-			member(n.Pos(), n.Func, n.Method)
+			if what, names := members(n.Func); what != "" {
+				u.among(n.Pos(), what, n.Method, names)
+			}
 		}
 		return true
 	})
@@ -69,13 +74,13 @@ func (u *unit) registration(call *syntax.Call) (callback *syntax.Function) {
 	}
 	options := types.CallbackAPI(callbackKind(call) + "Options")
 	names := strings.Fields(strings.ReplaceAll(strings.Join(options, " "), "?", ""))
-	given := map[string]bool{}
+	given, sure := map[string]bool{}, map[string]bool{} // sure: the value cannot be nil
 	for _, f := range t.Fields {
-		if f.Key == nil {
+		if f.Key == nil || isLiteral(f.Value, "nil") {
 			continue
 		}
 		name := text(f.Key)
-		given[name] = true
+		given[name], sure[name] = true, text(f.Value) != "" || isNumber(f.Value)
 		u.among(f.Key.Pos(), path(call.Func), name, names)
 		if name == "callback" {
 			callback = u.function(f.Value)
@@ -88,10 +93,10 @@ func (u *unit) registration(call *syntax.Call) (callback *syntax.Function) {
 				u.report(call.Pos(), "arguments", path(call.Func)+" needs '"+name+"'")
 			}
 		}
-		if callbackKind(call) == "Cron" && given["schedule"] == given["every"] {
+		if callbackKind(call) == "Cron" && (!given["schedule"] && !given["every"] || sure["schedule"] && sure["every"]) {
 			u.report(call.Pos(), "arguments", "redis.register_cron needs either 'schedule' or 'every'")
 		}
-		if given["timezone"] && given["every"] {
+		if sure["timezone"] && sure["every"] {
 			u.report(call.Pos(), "arguments", "'timezone' needs a 'schedule'")
 		}
 	}

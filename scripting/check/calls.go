@@ -96,8 +96,18 @@ func (u *unit) arguments(call *syntax.Call, name string) {
 		return
 	}
 	if n < api.Least && !more || n > api.Most && api.Most >= 0 {
-		u.report(call.Pos(), "arguments", fmt.Sprintf("%s takes %s, this call has %d", name, count(api.Least, api.Most), n))
+		rule := "arguments"
+		if n > api.Least && !refusesExtraArguments(name) {
+			rule = "extra-arguments"
+		}
+		u.report(call.Pos(), rule, fmt.Sprintf("%s takes %s, this call has %d", name, count(api.Least, api.Most), n), "arguments")
 	}
+}
+
+// refusesExtraArguments reports whether a function of the API counts its arguments. Most ignore the extra ones, as is usual in Lua.
+func refusesExtraArguments(name string) bool {
+	return strings.HasPrefix(name, "cjson.") && name != "cjson.new" || slices.Contains([]string{"redis.error_reply", "redis.status_reply",
+		"redis.sha1hex", "redis.setresp", "redis.set_repl", "redis.register_function"}, name)
 }
 
 // count says how many arguments a function takes.
@@ -123,8 +133,8 @@ func plural(n int) string {
 func (u *unit) ownArguments(call *syntax.Call, f *syntax.Function, n int, more bool) {
 	name := cmp.Or(u.source[call.Pos():nameEnd(u.source, call.Pos())], "this function")
 	if n > len(f.Params) && !f.Vararg {
-		u.report(call.Args[len(f.Params)].Pos(), "arguments",
-			fmt.Sprintf("%s takes %s (%s), this call has %d", name, plural(len(f.Params)), u.cite(f.Pos(), call.Pos()), n))
+		u.report(call.Args[len(f.Params)].Pos(), "extra-arguments",
+			fmt.Sprintf("%s takes %s (%s), this call has %d", name, plural(len(f.Params)), u.cite(f.Pos(), call.Pos()), n), "arguments")
 		return
 	}
 	if more || n >= len(f.Params) {

@@ -43,49 +43,55 @@ type Finding struct {
 // extension is the rule whose findings are no mistakes on evald.
 const extension = "redis"
 
+// guarded is the rule for what would be an error, if a feature test or pcall did not keep it from failing.
+const guarded = "guarded"
+
 // Rules returns the name of each rule, with what it finds.
 func Rules() map[string]string {
 	return map[string]string{
-		"syntax":        "syntax errors",
-		"undefined":     "undefined names",
-		"require":       "required libraries that do not exist",
-		"load":          "libraries that a server refuses to load",
-		"global":        "assignments to globals, which are read-only",
-		"unused":        "unused local variables and functions",
-		"arguments":     "calls with too few or too many arguments",
-		"unreachable":   "unreachable code",
-		"command":       "unknown or misused commands",
-		"keys":          "undeclared keys",
-		"key-slot":      "key templates of one function that can be in different slots",
-		"key-overlap":   "key templates in which an argument can name another template's key",
-		"key-encoding":  "key templates that percent-encode a name which the client packages or other templates do not",
-		"owner-keys":    "functions that run as their owner, and take keys without a template",
-		"header":        "keys and arguments missing from the function's header",
-		"header-syntax": "headers that the other tools cannot read",
-		mismatch:        "defaults, fractions and 64-bit integers that a header promises and the code does not deliver",
-		"scan":          "scans of the whole keyspace",
-		"compare":       "comparisons that are never true",
-		"condition":     "tests of replies that are always true",
-		"index":         "keys and arguments read at an index below 1",
-		"flag":          "unknown flags and shebang options",
-		"rollback":      "errors that are returned after a write, which the flag rollback does not undo",
-		extension:       "features that Redis 7.0 lacks",
-		"forward":       "replies of redis.call that a module's command returns, which changes them",
-		"unpack":        "unpack of a reply or of arguments without a limit",
-		"missing":       "arithmetic, concatenation and ordering on a reply that may be missing",
-		"nil-element":   "elements of HMGET, MGET and ZMSCORE compared with nil",
-		"status":        "status replies compared with a string",
-		"no-return":     "error and status replies that are built but not returned",
-		"key-prefix":    "undeclared keys that start with an argument and end with a computed value",
-		"ignore":        "ignore comments that name an unknown rule",
+		"syntax":          "syntax errors",
+		"undefined":       "undefined names",
+		"nil-field":       "fields that do not exist, where reading nil is no error",
+		guarded:           "errors that a feature test or pcall may keep from failing",
+		"extra-arguments": "arguments that a function ignores, and parameters that it never gets",
+		"require":         "required libraries that do not exist",
+		"load":            "libraries that a server refuses to load",
+		"global":          "assignments to globals, which are read-only",
+		"unused":          "unused local variables and functions",
+		"arguments":       "calls with too few or too many arguments",
+		"unreachable":     "unreachable code",
+		"command":         "unknown or misused commands",
+		"keys":            "undeclared keys",
+		"key-slot":        "key templates of one function that can be in different slots",
+		"key-overlap":     "key templates in which an argument can name another template's key",
+		"key-encoding":    "key templates that percent-encode a name which the client packages or other templates do not",
+		"owner-keys":      "functions that run as their owner, and use keys without a template",
+		"header":          "keys and arguments missing from the function's header",
+		"header-syntax":   "headers that the other tools cannot read",
+		mismatch:          "defaults, fractions and 64-bit integers that a header promises and the code does not deliver",
+		"scan":            "scans of the whole keyspace",
+		"compare":         "ordering of an argument string and a number",
+		"condition":       "tests and comparisons that are always or never true",
+		"index":           "keys and arguments read at an index below 1",
+		"flag":            "unknown flags and shebang options",
+		"rollback":        "errors that are returned after a write, which the flag rollback does not undo",
+		extension:         "features that Redis 7.0 lacks",
+		"forward":         "replies of redis.call that a module's command returns, which changes them",
+		"unpack":          "unpack of a reply or of arguments without a limit",
+		"missing":         "arithmetic, concatenation and ordering on a reply that may be missing",
+		"nil-element":     "elements of HMGET, MGET and ZMSCORE compared with nil",
+		"status":          "status replies compared with a string",
+		"no-return":       "error and status replies that are built but not returned",
+		"key-prefix":      "undeclared keys that start with an argument and end with a computed value",
+		"ignore":          "ignore comments that name an unknown rule",
 	}
 }
 
-// Severity returns a rule's default severity: "error" or "warning".
+// Severity returns a rule's default severity: "error" or "warning". An error fails on the server when its code runs, or leaves a hole
+// in a function's permissions.
 func Severity(rule string) string {
-	warnings := []string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap", "key-encoding",
-		"unused"}
-	if slices.Contains(warnings, rule) || Advisory(rule) {
+	failing := []string{"syntax", "undefined", "require", "load", "global", "arguments", "command", "compare", "flag", "owner-keys", extension}
+	if !slices.Contains(failing, rule) {
 		return "warning"
 	}
 	return "error"
@@ -94,7 +100,8 @@ func Severity(rule string) string {
 // Advisory reports whether a rule stays a warning in a strict check. New rules do, so that an upgrade fails no project's check,
 // unless they find a hole in its permissions.
 func Advisory(rule string) bool {
-	return slices.Contains([]string{"unpack", "missing", "nil-element", "status", "no-return", "key-prefix"}, rule)
+	return slices.Contains([]string{"unpack", "missing", "nil-element", "status", "no-return", "key-prefix", "nil-field", guarded,
+		"extra-arguments"}, rule)
 }
 
 // Kind says how a source is run. It decides which names exist.
@@ -132,8 +139,10 @@ type Checker struct {
 	Unlimited bool
 
 	commands *command.Table
-	globals  map[string]bool // of Lua itself
-	fields   map[string]bool // of its tables: string.format
+	globals  map[string]bool   // of Lua itself
+	fields   map[string]bool   // of its tables: string.format
+	tables   map[string]bool   // that have such fields
+	kinds    map[string]string // the Lua types of globals and fields, where they are known
 
 	otherCommands map[string]bool // see AddLibrary
 
@@ -157,25 +166,33 @@ func (c *Checker) index() {
 
 // New returns a checker for sources that may call the commands of a table, which nobody changes any more.
 func New(commands *command.Table) *Checker {
-	c := &Checker{commands: commands, globals: map[string]bool{}, fields: map[string]bool{}, otherCommands: map[string]bool{}}
+	c := &Checker{commands: commands, globals: map[string]bool{}, fields: map[string]bool{}, otherCommands: map[string]bool{},
+		tables: map[string]bool{}, kinds: map[string]string{}}
 	each := func(t *lua.Table, yield func(name string, v lua.Value)) {
 		for k, v, more, _ := t.Next(lua.Nil); more; k, v, more, _ = t.Next(k) {
 			yield(strings.Clone(k.Str()), v)
 		}
 	}
 	each(lua.New().Globals(), func(global string, v lua.Value) {
-		c.globals[global] = true
+		c.globals[global], c.kinds[global] = true, v.TypeName()
 		if v.IsTable() && global != "_G" {
-			each(v.Table(), func(field string, _ lua.Value) { c.fields[global+"."+field] = true })
+			each(v.Table(), func(field string, v lua.Value) { c.addField(global+"."+field, v.TypeName()) })
 		}
 	})
-	for name := range types.Names() {
-		if _, _, field := strings.Cut(name, "."); field && !strings.HasSuffix(name, "subscribe") { // only tests can subscribe
-			c.fields[name] = true
-			c.fields[strings.Replace(name, "redis.", "server.", 1)] = true
+	for name, n := range types.Names() {
+		if strings.Contains(name, ".") && !strings.HasSuffix(name, "subscribe") && !c.fields[name] { // only tests can subscribe
+			c.addField(name, map[bool]string{true: "function"}[n.Function])
 		}
 	}
+	for table := range c.tables {
+		c.kinds[table] = "table"
+	}
 	return c
+}
+
+func (c *Checker) addField(name, kind string) {
+	c.fields[name], c.kinds[name] = true, kind
+	c.tables[name[:strings.LastIndexByte(name, '.')]] = true
 }
 
 // unit is one source that is being checked.
@@ -194,12 +211,16 @@ type unit struct {
 	members   map[member][]syntax.Expr
 	named     map[any]bool         // keys and extensions that were reported, or need not be
 	uncalled  map[syntax.Node]bool // see markUncalled
+	asOwner   map[syntax.Node]bool // the code of callbacks with the flag run-as-owner
 	redundant map[syntax.Node]bool // see markRedundant
 	meant     map[string]bool      // variables whose names were probably misspelt elsewhere
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding
 
 	ownCommands map[string]bool // that the source registers
+
+	absentFields     map[syntax.Expr]absentField
+	onEvald, onRedis *reach // set by names
 
 	// For undefined names, from the first one on.
 	declared    map[string]*syntax.Variable // the first of each name
@@ -211,7 +232,7 @@ type unit struct {
 func (c *Checker) parse(kind Kind, source string) *unit {
 	u := &unit{Checker: c, kind: kind, source: source, lines: []int{0}, params: map[*syntax.Variable]origin{},
 		origins: map[*syntax.Variable]origin{}, members: map[member][]syntax.Expr{}, named: map[any]bool{}, meant: map[string]bool{},
-		needed: map[*syntax.Function]map[*syntax.Variable]*syntax.Name{}}
+		needed: map[*syntax.Function]map[*syntax.Variable]*syntax.Name{}, absentFields: map[syntax.Expr]absentField{}}
 	for i := range len(source) {
 		if source[i] == '\n' {
 			u.lines = append(u.lines, i+1)
@@ -250,6 +271,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.names()
 	u.unused()
 	u.flow(u.tree.Main.Body)
+	u.markOwnerCode()
 	u.calls()
 	u.findAssigned()
 	u.mismatches()
@@ -261,15 +283,16 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.rollbacks()
 	u.replies()
 	u.unpacks()
+	u.excuseSkipped()
 	slices.SortStableFunc(u.findings, func(a, b Finding) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })
 	return u.findings
 }
 
-// report adds a finding, unless a comment switches the rule off.
-func (u *unit) report(place int, rule, text string) {
+// report adds a finding, unless a comment switches off its rule, or a wider one that covers it.
+func (u *unit) report(place int, rule, text string, wider ...string) {
 	line := sort.SearchInts(u.lines, place+1)
 	for _, ignored := range [][]string{u.ignored[line], u.ignoredIn[u.lineMap.At(line).File]} {
-		if slices.Contains(ignored, rule) || slices.Contains(ignored, "all") || rule == "key-prefix" && slices.Contains(ignored, "keys") {
+		if slices.ContainsFunc(ignored, func(r string) bool { return r == rule || r == "all" || slices.Contains(wider, r) }) {
 			return
 		}
 	}

@@ -141,7 +141,11 @@ func (u *unit) find(call *syntax.Call, name string, args [][]byte) (spec *comman
 				names = append(names, strings.ToUpper(s.Name))
 			}
 		}
-		u.report(call.Args[0].Pos(), "command", "there is no command "+name+similar(strings.ToUpper(name), names))
+		rule, hint := "command", similar(strings.ToUpper(name), names)
+		if r := u.onEvald; hint == "" && (r.doubtful[call.Pos()] || r.caught[call.Pos()] || strings.HasSuffix(path(call.Func), ".pcall")) {
+			rule = guarded // it may be a test for another server's command
+		}
+		u.report(call.Args[0].Pos(), rule, "there is no command "+name+hint, "command")
 		return nil, true
 	}
 	if len(spec.Sub) == 0 || len(args) < 2 {
@@ -181,7 +185,7 @@ func (u *unit) keyPrefix(key syntax.Expr, where string) {
 		if index, ok := e.(*syntax.Index); ok && u.origin(index) == argument && !u.named[reportedPrefix(identity(e))] {
 			u.named[reportedPrefix(identity(e))] = true
 			u.report(key.Pos(), "key-prefix", "this key is built from an argument, so it is not among "+where+
-				": with shards, the prefix needs the hash tag of a declared key")
+				": with shards, the prefix needs the hash tag of a declared key", "keys")
 		}
 	}
 }
@@ -201,20 +205,23 @@ func (u *unit) keys(call *syntax.Call, spec *command.Spec, args [][]byte, n int)
 		if u.kind == Library {
 			where = "the function's keys"
 		}
-		how := ""
+		rule, how := "keys", ""
 		switch u.origin(key) {
 		case constant:
 			how = "this key is not among %s: let the caller pass it"
 		case argument:
 			how = "this key is built from an argument: let the caller pass it among %s"
+			if u.asOwner[call] { // the caller can name any key of the owner
+				rule = "owner-keys"
+			}
 		case unknown:
 			if !u.uncalled[call] {
 				u.keyPrefix(key, where)
 			}
 		}
-		if written := u.written(key); how != "" && !u.named[written] && !u.uncalled[call] {
+		if written := [2]any{rule, u.written(key)}; how != "" && !u.named[written] && !u.uncalled[call] {
 			u.named[written] = true // once for each key
-			u.report(key.Pos(), "keys", fmt.Sprintf(how, where))
+			u.report(key.Pos(), rule, fmt.Sprintf(how, where), "keys")
 		}
 	}
 }

@@ -1,6 +1,6 @@
 package check
 
-// This file finds comparisons that are never true: replies with nil, and strings with numbers.
+// This file finds comparisons that fail or are never true: replies with nil, and strings with numbers.
 
 import (
 	"fmt"
@@ -136,7 +136,7 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 	switch y := y.(type) {
 	case *syntax.Literal:
 		if call, ok := syntax.Follow(x).(*syntax.Call); ok && !resp3 && y.Text == "nil" && equality && path(call.Func) == "redis.call" {
-			u.report(b.Pos(), "compare", "a reply is never nil: a missing value is false or an empty table")
+			u.report(b.Pos(), "condition", "a reply is never nil: a missing value is false or an empty table", "compare")
 		}
 	default:
 		subject, rule := u.stringSource(x)
@@ -149,7 +149,10 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 		} else if b.Op == "~=" {
 			what = "is always true"
 		}
-		u.report(b.Pos(), rule, fmt.Sprintf("%s, and this comparison with a number %s: write tonumber(...)", subject, what))
+		if equality {
+			rule = "condition"
+		}
+		u.report(b.Pos(), rule, fmt.Sprintf("%s, and this comparison with a number %s: write tonumber(...)", subject, what), "compare")
 	}
 }
 

@@ -295,7 +295,7 @@ func fieldNames(declared *syntax.Table) (names []string, ok bool) {
 	return names, !slices.Contains(names, "")
 }
 
-func (h handleFinder) checkName(at syntax.Node, owner handle, name string, method bool) {
+func (h handleFinder) checkName(at syntax.Expr, owner handle, name string, method bool) {
 	if name == "" || owner.class == "" {
 		return
 	}
@@ -316,7 +316,13 @@ func (h handleFinder) checkName(at syntax.Node, owner handle, name string, metho
 			kind = "index"
 		}
 	}
-	if !slices.Contains(names, name) {
-		h.report(at.Pos(), "undefined", what+" has no "+kind+" '"+name+"'"+similar(name, names))
+	if slices.Contains(names, name) {
+		return
+	}
+	text := what + " has no " + kind + " '" + name + "'"
+	if !method && slices.Contains([]string{"Buffer", "Map", "Vectors", "Index", "Type"}, owner.class) { // the others raise an error
+		h.absentFields[at] = absentField{at.Pos(), text, names}
+	} else {
+		h.report(at.Pos(), "undefined", text+similar(name, names))
 	}
 }

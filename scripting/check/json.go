@@ -27,23 +27,6 @@ func innerPath(e syntax.Expr) string {
 	return ""
 }
 
-func (u *unit) innerField(index *syntax.Index) {
-	name := innerPath(index)
-	if table := standardPath(index.X); isLibrary(table) && text(index.Key) != "" {
-		name = table + "." + text(index.Key)
-	}
-	if name == "" || u.fields[name] || u.kind == Test {
-		return
-	}
-	var fields []string
-	for field := range u.fields {
-		if strings.HasPrefix(field, path(index.X)+".") {
-			fields = append(fields, field)
-		}
-	}
-	u.report(index.Pos(), "undefined", "there is no "+name+similar(name, fields))
-}
-
 // jsonCommand returns the command behind a call of a function of redis.json, or nil.
 func (u *unit) jsonCommand(call *syntax.Call) *command.Spec {
 	name := innerPath(call.Func)

@@ -42,7 +42,7 @@ func (u *unit) modules() {
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		if index, ok := n.(*syntax.Index); ok {
 			if name := moduleField(index); name != "" && !slices.Contains(types.ModuleAPI(), name) {
-				u.report(index.Pos(), "undefined", "a module has no '"+name+"'"+similar(name, types.ModuleAPI()))
+				u.absentFields[index] = absentField{index.Pos(), "a module has no '" + name + "'", types.ModuleAPI()}
 			}
 		}
 		if declared := commandSyntax(n); declared != nil {
@@ -99,8 +99,8 @@ func (u *unit) moduleCommand(description syntax.Expr, callback *syntax.Function)
 	}
 	passed := positionalArguments(sig) + min(1, len(sig.Options))
 	if callback != nil && len(callback.Params) > passed {
-		u.report(declared.Pos(), "arguments",
-			fmt.Sprintf("the syntax has no argument for the callback's parameter '%s'", callback.Params[passed].Name))
+		u.report(declared.Pos(), "extra-arguments",
+			fmt.Sprintf("the syntax has no argument for the callback's parameter '%s'", callback.Params[passed].Name), "arguments")
 	}
 }
 

@@ -8,6 +8,19 @@ import (
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 
+func (u *unit) markOwnerCode() {
+	u.asOwner = map[syntax.Node]bool{}
+	for _, f := range u.functions {
+		if f.callback != nil && slices.Contains(f.flags, "run-as-owner") {
+			syntax.Walk(f.callback, func(n syntax.Node) bool {
+				first := !u.asOwner[n]
+				u.asOwner[n] = true
+				return first
+			})
+		}
+	}
+}
+
 func (u *unit) uncheckedKeys() {
 	for _, f := range u.functions {
 		if slices.Contains(f.flags, "check-keys") {

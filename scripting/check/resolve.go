@@ -5,6 +5,7 @@ package check
 import (
 	"strings"
 
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
 	"github.com/evald/evald/scripts"
@@ -71,7 +72,7 @@ func (u *unit) findMembers() {
 				if !ok || table.Var == nil {
 					continue
 				}
-				m := member{table: table.Var}
+				m := member{table: original(table.Var)}
 				if key, ok := index.Key.(*syntax.String); ok {
 					m.name = key.Value
 				}
@@ -84,6 +85,17 @@ func (u *unit) findMembers() {
 		}
 		return true
 	})
+}
+
+// original returns m for n after "local n = m".
+func original(v *syntax.Variable) *syntax.Variable {
+	for {
+		alias, ok := v.Value.(*syntax.Name)
+		if !ok || alias.Var == nil {
+			return v
+		}
+		v = alias.Var
+	}
 }
 
 // function returns the function of the source that an expression is known to be, or nil.
@@ -141,12 +153,8 @@ func (u *unit) distinctFunctions() (list []registered) {
 // findFunctions finds what the source registers. A script is one such function, without a name.
 func (u *unit) findFunctions() {
 	if u.kind == Script {
-		first, _, _ := strings.Cut(u.source, "\n")
-		f := registered{callback: u.tree.Main}
-		if _, flags, ok := strings.Cut(first, "flags="); ok && strings.HasPrefix(first, "#!") && strings.TrimSpace(flags) != "" {
-			f.flags = strings.Split(strings.Fields(flags)[0], ",")
-		}
-		u.functions = append(u.functions, f)
+		shebang, _ := scripting.ReadShebang(u.source) // flags reports the error
+		u.functions = append(u.functions, registered{callback: u.tree.Main, flags: shebang.Flags})
 		return
 	}
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
@@ -191,6 +199,10 @@ func (u *unit) readDescription(f *registered, e syntax.Expr) {
 		case "flags":
 			if list, ok := syntax.Follow(field.Value).(*syntax.Table); ok {
 				for _, flag := range list.Fields {
+					if flag.Key != nil || isLiteral(flag.Value, "nil") { // the server reads a sequence
+						f.flags = append(f.flags, "")
+						break
+					}
 					f.flagValues = append(f.flagValues, flag.Value)
 					f.flags = append(f.flags, strings.ToLower(text(flag.Value)))
 				}

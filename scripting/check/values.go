@@ -77,6 +77,24 @@ func (u *unit) findAssigned() {
 		}
 		return true
 	})
+	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
+		if call, ok := n.(*syntax.Call); ok {
+			for i, arg := range call.Args {
+				if name, ok := syntax.Follow(arg).(*syntax.Name); ok && u.changesArgument(call, i) {
+					u.named[assignedTo{name.Name, name.Var}] = true
+				}
+			}
+		}
+		return true
+	})
+}
+
+// changesArgument reports whether a call is known to store into the table that is its argument i.
+func (u *unit) changesArgument(call *syntax.Call, i int) bool {
+	if f := u.function(call.Func); f != nil && i < len(f.Params) {
+		return u.named[assignedTo{f.Params[i].Name, f.Params[i]}]
+	}
+	return i == 0 && (path(call.Func) == "table.insert" || path(call.Func) == "rawset")
 }
 
 // fromCaller reports whether index reads a key or an argument as the caller has sent it.

@@ -10,7 +10,7 @@ redis.register_trigger{name = 'b', prefix = '', --> redis: register_trigger
     later.after(e.key, 1, e:old('f'))
     later.stop(e.key) --> undefined: a timer has no 'stop'
     e:changes() --> undefined: the event has no 'changes'
-    return e.args --> undefined: the event has no 'args'
+    return e.args --> nil-field: the event has no 'args'
   end}
 redis.register_cron{name = 'c', callback = note, --> redis: register_cron
   schedule = '0 24 * * *'} --> arguments: invalid schedule

@@ -1,7 +1,7 @@
 #!lua name=extras
 local math, date = redis.lua.math, redis.date --> redis: redis.lua --> redis: redis.date
-local floor, ceil = math.floor, math.ciel --> undefined: did you mean math.ceil
-local seen = redis.lua.setmetatable({}, redis.lua.pcall) --> undefined: there is no redis.lua.pcall
+local floor, ceil = math.floor, math.ciel --> nil-field: did you mean math.ceil
+local seen = redis.lua.setmetatable({}, redis.lua.pcall) --> nil-field: there is no redis.lua.pcall
 local rep = string.rep --> undefined: write redis.lua.string
 local started = date.now() --> undefined: cannot be called while a library is loading
 local lucky = math.random(9) --> undefined: cannot be called while a library is loading

@@ -11,7 +11,7 @@ local function left(keys) return tonumber(call('GET', keys[1]) or 0) end
 -- @key stock (string) what is left
 -- @arg [amount...] (integer) how many
 local function redeem(keys, args)
-  if args[1] == 5 then return end --> compare: arguments are strings
+  if args[1] == 5 then return end --> condition: arguments are strings
   if args[7] then return end
   if keys[2] then return end --> header: describes 1 of its keys
   if ARGV[1] then return end --> undefined: there is no ARGV in a library

@@ -24,8 +24,8 @@ if 'hash' ~= redis.call('TYPE', KEYS[6]) then --> status: TYPE
   redis.error_reply('ERR no hash') --> no-return: write return
 end
 local v = redis.call('GET', KEYS[7])
-if v == nil or not n then return end --> compare: never nil
-n = v == nil and 0 or v --> compare: never nil
+if v == nil or not n then return end --> condition: never nil
+n = v == nil and 0 or v --> condition: never nil
 n = (redis.call('MEMORY', 'USAGE', KEYS[10]) or 0) + redis.call('MEMORY', 'USAGE', KEYS[11]) --> missing: MEMORY
 redis.subscribe('news') --> undefined: there is no redis.subscribe
 

@@ -11,22 +11,22 @@ string.trim = tostring --> global: the table string is read-only
 local misspelt = 1
 if mispelt then return end --> undefined: undefined variable 'mispelt': did you mean misspelt?
 local s = string.fromat('%d', 1) --> undefined: there is no string.fromat: did you mean string.format? --> unused: 's' is never used: remove it
-if redis.cal then return 1 end --> undefined: there is no redis.cal: did you mean redis.call?
+if redis.cal then return 1 end --> nil-field: there is no redis.cal: did you mean redis.call?
 
 local function add(a, b) return a + b end
 local function greet(name) return 'hello ' .. (name or 'you') end
 local function never() end --> unused: the function 'never' is never used
 add(1) --> arguments: add needs 'b' in line 16, and this call does not pass it
-add(1, 2, 3) --> arguments: add takes 2 arguments (line 16), this call has 3
+add(1, 2, 3) --> extra-arguments: add takes 2 arguments (line 16), this call has 3
 greet()
 redis.sha1hex() --> arguments: redis.sha1hex takes 1 argument, this call has 0
-bit.lshift(1, 2, 3) --> arguments: bit.lshift takes 2 arguments, this call has 3
+bit.lshift(1, 2, 3) --> extra-arguments: bit.lshift takes 2 arguments, this call has 3
 redis.log(redis.LOG_NOTICE) --> arguments: redis.log takes at least 2 arguments, this call has 1
 local m = {}
 function m.one(x) return x end
 function m.two(x) return x end
 m.two = m.one
-m.one(1, 2) --> arguments: m.one takes 1 argument
+m.one(1, 2) --> extra-arguments: m.one takes 1 argument
 m.two(1, 2)
 
 redis.call('GTE', KEYS[1]) --> command: there is no command GTE: did you mean GET?
@@ -51,9 +51,9 @@ repeat
   cursor = page[1]
 until cursor == '0'
 
-if call('GET', KEYS[1]) == nil then return end --> compare: a reply is never nil
+if call('GET', KEYS[1]) == nil then return end --> condition: a reply is never nil
 if stok == nil or stok == false then return end
-if ARGV[1] == 5 then return end --> compare: arguments are strings, and this comparison with a number is never true
+if ARGV[1] == 5 then return end --> condition: arguments are strings, and this comparison with a number is never true
 if ARGV[1] > 5 then return end --> compare: arguments are strings, and this comparison with a number fails
 
 if stok == ARGV[1] then

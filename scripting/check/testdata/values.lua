@@ -9,9 +9,9 @@ if redis.call('GET', KEYS[1]) or redis.call('SET', KEYS[1], 1, 'NX') then return
 local n, limit = redis.call('INCR', KEYS[1]), ARGV[1]
 if n and n > tonumber(limit) then return redis.call('LLEN', KEYS[1]) or 0 end
 if n > limit then return end --> compare: fails
-if ARGV[1] ~= -1 then return end --> compare: is always true
+if ARGV[1] ~= -1 then return end --> condition: is always true
 if (tonumber(first) or 0) < ARGV[1] then return end --> compare: fails
-if #KEYS + 1 == ARGV[1] then return end --> compare: is never true
+if #KEYS + 1 == ARGV[1] then return end --> condition: is never true
 if redis.call('GET', KEYS[1]) == 3 then return end --> condition: GET replies a string
 local stock = redis.call('hget', KEYS[1], 'stock')
 if stock < n then return end --> condition: HGET replies a string
@@ -19,7 +19,7 @@ if stock == '' or stock == 0 then return end --> condition: HGET replies a strin
 if stock ~= '0' and stock > 0 then return end --> condition: fails
 if stock == '0' and stock == 0 then return end --> condition: is never true
 if stock ~= '0' or stock == 0 then return end --> condition: is never true
-if ARGV[2] == '1' or ARGV[1] == 1 then return end --> compare: is never true
+if ARGV[2] == '1' or ARGV[1] == 1 then return end --> condition: is never true
 local count = redis.call('GET', KEYS[1])
 count = tonumber(count) or 0
 if count > n or stock == ARGV[1] or tonumber(stock) > 0 then return end

@@ -8,9 +8,9 @@ import (
 )
 
 // Parse reads a source. The error is that of lua.State.Load, a *lua.SyntaxError as a rule. chunk is the source's name in it.
-// A first line that begins with # is no Lua, and skipped.
+// A first line that begins with #! is no Lua, and skipped.
 func Parse(source, chunk string) (*Tree, error) {
-	if strings.HasPrefix(source, "#") {
+	if strings.HasPrefix(source, "#!") {
 		first, _, _ := strings.Cut(source, "\n")
 		source = strings.Repeat(" ", len(first)) + source[len(first):] // all places stay the same
 	}

@@ -8,7 +8,7 @@ func Walk(n Node, visit func(Node) bool) {
 	// Lua limits the nesting of all but chains such as a+b+c and a.b().c. Those grow to the left, and would overflow Go's stack.
 	var short [8]Node
 	chain := short[:0]
-	for ; n != nil && visit(n); n = leftOperand(n) {
+	for ; n != nil && visit(n); n = LeftOperand(n) {
 		chain = append(chain, n)
 	}
 	for _, n := range slices.Backward(chain) {
@@ -16,7 +16,8 @@ func Walk(n Node, visit func(Node) bool) {
 	}
 }
 
-func leftOperand(n Node) Node {
+// LeftOperand returns the next link of such a chain: the X of a Binary or Index, or the Func of a Call. Otherwise it returns nil.
+func LeftOperand(n Node) Expr {
 	switch n := n.(type) {
 	case *Binary:
 		return n.X
@@ -28,7 +29,7 @@ func leftOperand(n Node) Node {
 	return nil
 }
 
-// walkRest walks what is below n, except for its leftOperand.
+// walkRest walks what is below n, except for its LeftOperand.
 func walkRest(n Node, visit func(Node) bool) {
 	switch n := n.(type) {
 	case *Function:
