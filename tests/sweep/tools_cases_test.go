@@ -117,7 +117,7 @@ func lintCases() []toolCase {
 		}, []toolStep{
 			{"deploy --addr $server unused", 0, "'x1' is never used"},
 			{"check undefined", 1, "undefined variable 'y1'"},
-			{"check minified", 1, "%n problems"},
+			{"check --strict minified", 1, "%n problems"},
 		}},
 		{"shared code", 100, func(w *workspace) {
 			w.write("callback/l.lua", "#!lua name=l\n-- @key key (string) the key\nlocal function f(keys)\n"+
