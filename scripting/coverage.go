@@ -37,15 +37,70 @@ func (c *coveredScripts) add(s *script) {
 	}
 }
 
+// probedSources are the sources whose branches are recorded. They keep each compilation, because a script may be evicted, and a library
+// is compiled again with those that it requires.
+type probedSources struct {
+	byBody map[string][]*lua.Proto
+	bytes  int
+}
+
+const errProbedFull command.Error = "ERR the sources for branch coverage take over 64 MB: use SCRIPT COVERAGE BRANCHES OFF"
+
+func (s *probedSources) has(body string) bool {
+	_, ok := s.byBody[body]
+	return ok && s.bytes < maxCoveredBytes
+}
+
+// add takes a compilation of a body that s had. Another client may have switched coverage off meanwhile.
+func (s *probedSources) add(body string, p *lua.Proto) {
+	if s.has(body) {
+		p.MarkProbes()
+		s.byBody[body], s.bytes = append(s.byBody[body], p), s.bytes+p.Size()
+	}
+}
+
+// report replies the offsets in a source at which code has begun to run. The first call for a source starts the recording.
+func (s *probedSources) report(out command.Reply, source string) error {
+	_, body, _ := splitShebang(source)
+	compiled, known := s.byBody[body]
+	if !known {
+		if s.bytes+len(source) >= maxCoveredBytes {
+			return errProbedFull
+		}
+		if s.byBody == nil {
+			s.byBody = map[string][]*lua.Proto{}
+		}
+		const entryBytes = 64
+		s.byBody[body], s.bytes = nil, s.bytes+len(source)+entryBytes
+	}
+	var offsets []int
+	for _, p := range compiled {
+		offsets = p.AppendReached(offsets)
+	}
+	slices.Sort(offsets)
+	offsets = slices.Compact(offsets)
+	out.Array(len(offsets))
+	for _, offset := range offsets {
+		out.Int(int64(len(source) - len(body) + offset))
+	}
+	return nil
+}
+
 // scriptCoverage switches coverage on or off for code that is loaded from now on, or replies for each library and script, by
 // its name or SHA1, which lines have run and which have not.
 //
 // STATEMENTS is ON, but counts one-line scripts in the rows of their listings. The report then also has each script's source, and
-// the scripts that have left the cache.
+// the scripts that have left the cache. BRANCHES concerns one source, which then has no line coverage.
 //
-// SCRIPT COVERAGE ON | STATEMENTS | OFF | REPORT
+// SCRIPT COVERAGE ON | STATEMENTS | OFF | REPORT | BRANCHES <source | OFF>
 func (r *Runtime) scriptCoverage(c *command.Ctx) error {
 	switch {
+	case len(c.Args) == 4 && c.Is(2, "branches") && c.Is(3, "off"):
+		r.probed = probedSources{}
+	case len(c.Args) == 4 && c.Is(2, "branches"):
+		return r.probed.report(c.Reply, string(c.Args[3]))
+	case len(c.Args) > 3:
+		return command.ErrSyntax
 	case c.Is(2, "on"):
 		r.covering, r.covered = true, nil
 	case c.Is(2, "statements"):

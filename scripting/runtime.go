@@ -134,8 +134,9 @@ type Runtime struct {
 	libs         *libraries // the loader's
 	refs         []command.KeyRef
 	suspended    []*suspendedRun
-	numSuspended int             // how many of suspended are in use
-	covering     bool            // SCRIPT COVERAGE is on
+	numSuspended int  // how many of suspended are in use
+	covering     bool // SCRIPT COVERAGE is on
+	probed       probedSources
 	covered      *coveredScripts // nil unless it is by statement
 	busiest      busiest
 	viewer       viewer

@@ -116,14 +116,22 @@ func (r *Runtime) parse(body, chunk string, longest int, preemptible bool) (p *l
 	if longest != anySource {
 		c.maxSteps = compileSteps + compileStepsPerByte*int64(len(body))
 	}
-	p, err = r.state.LoadMetered(body, chunk, c.spend)
-	if err == nil && chunk == libraryChunk {
+	load, probed := r.state.LoadMetered, r.probed.has(body)
+	if probed {
+		load = r.state.LoadProbed
+	}
+	if p, err = load(body, chunk, c.spend); err != nil {
+		return nil, c.steps, err
+	}
+	if chunk == libraryChunk {
 		p.MarkLibrary()
 	}
-	if err == nil && r.covering {
+	if probed {
+		r.probed.add(body, p)
+	} else if r.covering {
 		p.Cover()
 	}
-	return p, c.steps, err
+	return p, c.steps, nil
 }
 
 func (r *Runtime) mayPreemptCompiler() bool {

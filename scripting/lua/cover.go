@@ -41,7 +41,7 @@ func (p *Proto) covered(yield func(line int, ran bool) bool) (more bool) {
 	seen := map[int]bool{}
 	for pc := range p.starts {
 		line := p.row(pc)
-		if p.marked == nil || seen[line] || p.isEnd(pc) {
+		if p.marked == nil || p.probes != nil || seen[line] || p.isEnd(pc) {
 			continue
 		}
 		seen[line] = true

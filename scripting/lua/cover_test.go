@@ -87,14 +87,12 @@ return t[1] == 10 and #t or 'wrong'`
 func TestCoverChangesNothing(t *testing.T) {
 	testtier.Slow(t)
 	s := New()
-	result := func(source string, cover bool) (text string) {
-		p, err := s.Load(source, "@x")
+	result := func(source string, load func(string, string, Meter) (*Proto, error), mark func(*Proto)) (text string) {
+		p, err := load(source, "@x", nil)
 		if err != nil { // a few of them do not compile
 			return err.Error()
 		}
-		if cover {
-			p.Cover()
-		}
+		mark(p)
 		if e := s.Run(p, func(c *Call) { text = string(c.CheckBytes(1)) }); e != nil {
 			return e.Error()
 		}
@@ -102,8 +100,11 @@ func TestCoverChangesNothing(t *testing.T) {
 	}
 	for seed := range testseed.Range(uint64(500)) {
 		source := randomProgram(rand.New(rand.NewPCG(seed, 1)))
-		if want, got := result(source, false), result(source, true); got != want {
-			t.Fatalf("seed %d: got\n%s\nwant\n%s", seed, got, want)
+		want := result(source, s.LoadMetered, func(*Proto) {})
+		for _, got := range []string{result(source, s.LoadMetered, (*Proto).Cover), result(source, s.LoadProbed, (*Proto).MarkProbes)} {
+			if got != want {
+				t.Fatalf("seed %d: got\n%s\nwant\n%s", seed, got, want)
+			}
 		}
 	}
 }

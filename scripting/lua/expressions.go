@@ -131,6 +131,9 @@ func (ps *parser) subExpression(e *expr, limit int) int {
 	for op != noBinary && binaryPriorities[op].left > limit {
 		ps.next()
 		ps.fs.infix(op, e)
+		if op == binaryAnd || op == binaryOr {
+			ps.probe()
+		}
 		right = expr{}
 		next := ps.subExpression(&right, binaryPriorities[op].right)
 		ps.fs.postfix(op, e, &right)

@@ -23,7 +23,8 @@ type parser struct {
 	lexer
 	source string
 	fs     *funcState
-	levels int // of nesting, see enter
+	levels int  // of nesting, see enter
+	probed bool // see LoadProbed
 }
 
 // Load compiles source. chunk is its name for messages: @name and =name show as name, anything else as source
@@ -32,12 +33,12 @@ func (s *State) Load(source, chunk string) (*Proto, error) {
 	if len(source) > s.maxSource {
 		return nil, ErrTooLarge
 	}
-	return s.parse(source, chunk, 0, nil)
+	return s.parse(source, &parser{source: chunk}, nil)
 }
 
 // LoadMetered is Load for a source of any length. It returns the error of m if that stops it.
 func (s *State) LoadMetered(source, chunk string, m Meter) (*Proto, error) {
-	return s.parse(source, chunk, 0, m)
+	return s.parse(source, &parser{source: chunk}, m)
 }
 
 // compile is Load for the running script, which pays for it and has some levels of nesting in use already.
@@ -45,12 +46,11 @@ func (s *State) compile(source, chunk string, levels int) (*Proto, error) {
 	if len(source) > s.maxSource {
 		return nil, ErrTooLarge
 	}
-	return s.parse(source, chunk, levels, s.chargeRun)
+	return s.parse(source, &parser{source: chunk, levels: levels}, s.chargeRun)
 }
 
-func (s *State) parse(source, chunk string, levels int, m Meter) (p *Proto, err error) {
-	ps := &parser{source: chunk, levels: levels}
-	ps.lexer = lexer{source: source, chunk: shortSource(chunk), strings: make(map[string]*String), names: s.names}
+func (s *State) parse(source string, ps *parser, m Meter) (p *Proto, err error) {
+	ps.lexer = lexer{source: source, chunk: shortSource(ps.source), strings: make(map[string]*String), names: s.names}
 	ps.meter = m
 	defer func() {
 		if p == nil {
@@ -153,6 +153,7 @@ func (ps *parser) block() {
 // statement compiles one statement and reports whether it must be the last of its block.
 func (ps *parser) statement() (last bool) {
 	line := ps.line
+	ps.probe()
 	switch ps.token.kind {
 	case tokenIf:
 		ps.ifStatement(line)
@@ -212,6 +213,7 @@ func (ps *parser) ifStatement(line int) {
 // testThenBlock compiles [if | elseif] condition then block and returns the jumps for a false condition.
 func (ps *parser) testThenBlock() int {
 	ps.next()
+	ps.probe()
 	jumps := ps.condition()
 	ps.expect(tokenThen)
 	ps.block()
@@ -252,6 +254,7 @@ func (ps *parser) repeatStatement(line int) {
 	ps.next()
 	ps.chunk()
 	ps.expectClosing(tokenUntil, tokenRepeat, line)
+	ps.probe()
 	exits := ps.condition()
 	if !scope.hasUpvalue {
 		fs.leaveBlock()

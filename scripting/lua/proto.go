@@ -43,7 +43,8 @@ type Proto struct {
 	loops   *loops        // nil before a watched loop runs
 	decoded *jit.Function // nil before the compiler needs it
 
-	rows lineTable // nil before SetListing
+	rows   lineTable   // nil before SetListing
+	probes []probeSite // see LoadProbed
 }
 
 // How a function takes variable arguments.
