@@ -259,6 +259,9 @@ func removalBatch(ks *engine.Keyspace, most int) int {
 // nextCallback returns when the time alone may next make a callback run, in unix ms, or 0.
 func (h *callbackHost) nextCallback() int64 {
 	ks, next := h.s.ks, h.s.triggers.NextDue()
+	if h.s.triggers.Running() {
+		return ks.Now()
+	}
 	if at := h.s.upkeep.nextWake(); at != 0 && (next == 0 || at < next) {
 		next = at
 	}

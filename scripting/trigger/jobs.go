@@ -181,6 +181,9 @@ func (d *Dispatcher) NextDue() int64 {
 	return at
 }
 
+// Running reports whether RunDue is in progress, and so whether a job is preempted.
+func (d *Dispatcher) Running() bool { return d.inJobs }
+
 // RunDue runs the jobs that are due, each as a unit, until the budget is used.
 func (d *Dispatcher) RunDue(budget time.Duration) {
 	if at := d.NextDue(); at == 0 || at > d.ks.Now() || d.inJobs { // no job overtakes a preempted one

@@ -145,11 +145,18 @@ func (d *Dispatcher) list(c *command.Ctx) error {
 		if !disclose.Others(c) {
 			s.LastError = disclose.Error(s.LastError)
 		}
+		r, on := &cmp.Or(d.byName[s.Name], &binding{}).Registration, []any(nil)
+		for change := range Changes {
+			if r.Kind == Trigger && !r.Ignores[change] {
+				on = append(on, change.String())
+			}
+		}
 		replyMap(c.Reply, "name", s.Name, "kind", s.Kind, "library", s.Library, "owner", s.Owner, "state", s.State,
 			"db", s.DB, "prefix", s.Prefix, "schedule", s.Schedule, "calls", s.Calls, "errors", s.Errors,
 			"last_error", s.LastError, "missed", s.Missed, "jobs", s.Jobs, "next_due", s.NextDue, "lag_ms", s.LagMillis,
 			"lag", s.Lag, "lost", s.Lost, "dead_letters", s.DeadLetters, "dropped_letters", s.Dropped,
-			"dead_letter_bytes", s.LetterBytes)
+			"dead_letter_bytes", s.LetterBytes, "on", on, "retries", int64(r.Retries), "max_lag", r.MaxLag, "key", r.Key,
+			"any_db", r.AnyDB)
 	}
 	return nil
 }
