@@ -135,7 +135,9 @@ func (a *App) loadSnapshot(ctx context.Context, r *recording, server string, o t
 	saw := o.Adjust
 	o.Adjust = func(e *transfer.RDBEntry) (err error) {
 		if saw != nil {
-			_ = saw(e) // it only looks
+			if err := saw(e); err != nil {
+				return err
+			}
 		}
 		if oneDatabase {
 			e.DB = 0 // for which the import sends no SELECT

@@ -178,8 +178,10 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	if err := t.finish(err); err != nil {
 		return t.stopped(ctx, err)
 	}
-	warnOfIdleConsumers(k.Err, t.c)
-	remote.WarnOfUnowned(k.Err, t.c)
+	if !k.ForReplay {
+		warnOfIdleConsumers(k.Err, t.c)
+		remote.WarnOfUnowned(k.Err, t.c)
+	}
 	_, err = fmt.Fprintf(k.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
 		k.libraries.written, expired, t.summary()+k.summary())
 	return err

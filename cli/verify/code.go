@@ -109,7 +109,12 @@ func (code *Code) Sources(s monitorlog.Script) [2]string {
 // Load loads the libraries, and tells v of the changes.
 func (code *Code) Load(v *Verifier) error {
 	for _, versions := range code.expected {
-		v.Expect(versions)
+		v.changeOf(versions, false)
+	}
+	for _, source := range code.recorded {
+		if code.library(project.LibraryName(source)) == nil {
+			v.noteHeaders(0, source)
+		}
 	}
 	v.report.Notes, v.report.OtherGaps = code.Notes, code.gaps
 	for _, lib := range code.libraries {

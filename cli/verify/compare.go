@@ -19,7 +19,16 @@ import (
 )
 
 // location matches the parts of an error that move when a script is edited. A script may also return or store one that it has caught.
-var location = regexp.MustCompile(` script: \S+, on @.*$|@?user_(script|function):\d+: ?`)
+var location = regexp.MustCompile(` script: (\S+, )?on @.*$|@?user_(script|function):\d+: ?`)
+
+// redisWords returns an error as Redis words it, if Valkey says the same in other words.
+var redisWords = strings.NewReplacer(
+	"Unknown command called from", "Unknown Redis command called from",
+	"calling command from", "calling Redis command from",
+	"This Valkey command", "This Redis command",
+	"argument for this call", "argument for this redis lib call",
+	"ERR Command arguments must", "ERR Lua redis lib command arguments must",
+).Replace
 
 // longDouble matches the numbers that servers print differently: with 17 digits, or with as few as one of several algorithms finds.
 var longDouble = regexp.MustCompile(`^-?(\d(\.\d+)?e[-+]\d+|\d+\.\d+)$`)
@@ -28,6 +37,9 @@ var longDouble = regexp.MustCompile(`^-?(\d(\.\d+)?e[-+]\d+|\d+\.\d+)$`)
 func (v *Verifier) quote(text string) string {
 	if strings.Contains(text, "user_") {
 		text = location.ReplaceAllString(text, "")
+	}
+	if !v.VirtualTime && strings.HasPrefix(text, "ERR ") {
+		text = redisWords(text)
 	}
 	if len(text) < 32 && !v.VirtualTime && longDouble.MatchString(text) {
 		digits := len(strings.TrimLeft(strings.Replace(text, ".", "", 1), "-0"))

@@ -99,20 +99,28 @@ func (code *Code) PrepareModules(o *Options, loaded [2][]string, inspect func([]
 
 // loadModules gives an evald the needed libraries as they were recorded, or else as it will run them. Redis gets none of them, ever.
 func (code *Code) loadModules(s *Server, side int, isEvald bool, needed map[string]bool) error {
-	var sources [][]byte
+	var sources []string
 	for _, name := range slices.Sorted(maps.Keys(needed)) {
 		lib := cmp.Or(code.library(name), &Versions{})
 		if source := cmp.Or(code.first[name], lib.Sources[side]); !isEvald {
 			lib.Sources[side] = ""
 		} else if source != "" {
-			sources = append(sources, []byte(source))
+			sources = append(sources, source)
 		}
 	}
-	if len(sources) == 0 {
+	return s.restoreLibraries(sources)
+}
+
+// restoreLibraries loads libraries that may require each other.
+func (s *Server) restoreLibraries(sources []string) error {
+	var list [][]byte
+	for _, source := range sources {
+		list = append(list, []byte(source))
+	}
+	if list == nil {
 		return nil
 	}
-	_, err := s.Do("FUNCTION", "RESTORE", string(new(rdb.Writer).Functions(slices.Values(sources))), "REPLACE")
-	return err
+	return s.run("FUNCTION", "RESTORE", string(new(rdb.Writer).Functions(slices.Values(list))), "REPLACE")
 }
 
 // addOriginals adds the commands of C modules that evald lacks, so that their keys are known.
@@ -182,7 +190,7 @@ func (v *Verifier) coverPorts() error {
 			continue
 		}
 		if _, err := s.Do("FUNCTION", "LOAD", "REPLACE", p.Source); err == nil {
-			p.covered, v.replaced[p.side] = true, append(v.replaced[p.side], p.Source)
+			p.covered, s.undo = true, append(s.undo, []string{"FUNCTION", "LOAD", "REPLACE", p.Source})
 		}
 		if _, err := s.Do("SCRIPT", "COVERAGE", "OFF"); err != nil {
 			return err

@@ -48,7 +48,7 @@ func (v *Verifier) expireDue(u *unit) error {
 		delete(v.due, key)
 		own, err := v.owns(key.Name)
 		if own && err == nil {
-			err = v.deleteOnBoth(key)
+			err = v.expireOnBoth(key)
 		}
 		if err != nil {
 			return err
@@ -57,8 +57,39 @@ func (v *Verifier) expireDue(u *unit) error {
 	return nil
 }
 
-func (v *Verifier) deleteOnBoth(key monitorlog.Key) error {
-	return v.OnBoth("EVAL", "redis.call('SELECT', ARGV[1]) redis.call('DEL', KEYS[1])", "1", key.Name, strconv.Itoa(key.DB))
+// expireOnBoth deletes a key, in the way that fires the triggers for an expiry if there are any.
+func (v *Verifier) expireOnBoth(key monitorlog.Key) error {
+	if !v.registered {
+		return v.deleteOnBoth(key)
+	}
+	return v.step(func(s *Server) error {
+		left, err := v.doMuted(s, key.DB, "PEXPIRE", key.Name, "1")
+		for err == nil && integer(left) == 1 {
+			left, err = s.doWithTwin("EXISTS", key.Name)
+		}
+		return err
+	})
+}
+
+func (v *Verifier) deleteOnBoth(key monitorlog.Key) (err error) {
+	for _, s := range v.Servers {
+		if err == nil {
+			_, err = v.doMuted(s, key.DB, "DEL", key.Name)
+		}
+	}
+	return err
+}
+
+// doMuted selects a database, and runs a command that fires no triggers.
+func (v *Verifier) doMuted(s *Server, db int, args ...string) (reply.Value, error) {
+	if v.registered && s.listsJobs {
+		_, _ = s.doWithTwin("CLIENT", "TRIGGERS", "OFF") // if that is refused, the triggers' writes are compared
+		defer s.doWithTwin("CLIENT", "TRIGGERS", "ON")
+	}
+	if _, err := s.doWithTwin("SELECT", strconv.Itoa(db)); err != nil {
+		return reply.Value{}, err
+	}
+	return s.doWithTwin(args...)
 }
 
 // expiring reports whether a key is gone on one side, and about to expire on the other.
@@ -105,7 +136,6 @@ func (v *Verifier) metRace(u *unit) (met bool) {
 // repairRaced copies the keys that an expiry has made different to the second side, so that later calls can be compared again. If that
 // cannot load one, or it is about to expire, it is deleted on both. A key that the replay has not made stays, and so does its difference.
 func (v *Verifier) repairRaced() error {
-	const restore = "redis.call('SELECT', ARGV[1]) return redis.pcall('RESTORE', KEYS[1], ARGV[2], ARGV[3], 'REPLACE', 'ABSTTL').ok"
 	if len(v.raced) == 0 {
 		return nil
 	}
@@ -129,9 +159,11 @@ func (v *Verifier) repairRaced() error {
 		}
 		if repair && (s[0].expiry(0) == -1 || s[0].ttl(0) > v.tolerance()) {
 			var done reply.Value
-			done, err = v.Servers[1].Do("EVAL", restore, "1", key.Name, strconv.Itoa(key.DB), fmt.Sprint(max(0, s[0].expiry(0))),
-				s[0].value(0).Text)
-			repair = err == nil && done.IsNull()
+			done, err = v.doMuted(v.Servers[1], key.DB, "RESTORE", key.Name, fmt.Sprint(max(0, s[0].expiry(0))), s[0].value(0).Text,
+				"REPLACE", "ABSTTL")
+			if repair = done.Kind == '-'; repair {
+				err = nil
+			}
 		}
 		if repair {
 			err = v.deleteOnBoth(key)

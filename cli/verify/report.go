@@ -32,8 +32,9 @@ const (
 )
 
 // didNotRun matches the errors that prove nothing when both sides give them.
-var didNotRun = regexp.MustCompile(`^(NOPERM|OOM|READONLY|MISCONF|BUSY|NOREPLICAS) |` +
-	`^ERR (Function not found|Error compiling|ACL failure)|Unknown (Redis )?command called`)
+var didNotRun = regexp.MustCompile(`^(NOPERM|NOSCRIPT|OOM|READONLY|MISCONF|BUSY|NOREPLICAS) |` +
+	`^ERR (Function not found|Error compiling|ACL failure|Script exceeded|Script killed|the owner of library)|` +
+	`^ERR library '\w+' (is quarantined|has no owner)|Unknown (Redis )?command called`)
 
 // Difference is one thing in which the sides differ.
 type Difference struct {
@@ -47,10 +48,11 @@ type Difference struct {
 	Rollback string `json:"rollback,omitempty"`
 }
 
-// Row counts the calls of a script, function or command. Each is in one of Equal, Depends, Raced, Follows, Different and Skipped.
+// Row counts the calls of a script, function, callback or command. Each is in one of Equal, Depends, Raced, Follows, Different and Skipped.
 type Row struct {
 	Name       string         `json:"name"`
 	Function   bool           `json:"function,omitempty"`
+	Callback   bool           `json:"callback,omitempty"`
 	Calls      int            `json:"calls"`
 	Passed     int            `json:"passed"` // Equal and Depends
 	Equal      int            `json:"equal"`
@@ -75,20 +77,23 @@ type Row struct {
 
 // Report is the result of a comparison.
 type Report struct {
-	Sides         [2]string      `json:"sides"`
-	Rows          []*Row         `json:"rows"`
-	Keys          int            `json:"keys"` // at the end
-	DifferentKeys int            `json:"different_keys"`
-	KeyExamples   []*Difference  `json:"key_differences,omitempty"` // of those that no call is known to have caused
-	Tolerance     int64          `json:"ttl_tolerance_ms"`
-	NotReplayed   map[string]int `json:"not_replayed,omitempty"` // lines of the log, by reason
-	Uncalled      []string       `json:"changed_but_not_called,omitempty"`
-	Untested      []Untested     `json:"untested_changes,omitempty"` // including Uncalled
-	Unmonitored   []string       `json:"without_monitor,omitempty"`  // servers
-	Ports         []PortReport   `json:"ports,omitempty"`
-	Lacking       []string       `json:"lacking_commands,omitempty"` // that only a C module has
-	Notes         []string       `json:"notes,omitempty"`
-	OtherGaps     []string       `json:"other_gaps,omitempty"`
+	Sides         [2]string     `json:"sides"`
+	Rows          []*Row        `json:"rows"`
+	Keys          int           `json:"keys"` // at the end
+	DifferentKeys int           `json:"different_keys"`
+	KeyExamples   []*Difference `json:"key_differences,omitempty"` // of those that no call is known to have caused
+	// Differences in registrations, waiting jobs and failures of callbacks. Line and Call are those of the call before.
+	LibraryDifferences []*Difference `json:"library_differences,omitempty"`
+
+	Tolerance   int64          `json:"ttl_tolerance_ms"`
+	NotReplayed map[string]int `json:"not_replayed,omitempty"` // lines of the log, by reason
+	Uncalled    []string       `json:"changed_but_not_called,omitempty"`
+	Untested    []Untested     `json:"untested_changes,omitempty"` // including Uncalled
+	Unmonitored []string       `json:"without_monitor,omitempty"`  // servers
+	Ports       []PortReport   `json:"ports,omitempty"`
+	Lacking     []string       `json:"lacking_commands,omitempty"` // that only a C module has
+	Notes       []string       `json:"notes,omitempty"`
+	OtherGaps   []string       `json:"other_gaps,omitempty"`
 
 	// AllowUntested turns the lack of evidence from a gap into a warning.
 	AllowUntested bool `json:"-"`
@@ -144,7 +149,7 @@ func (r *Report) unproven() (gaps, warnings []string) {
 		}
 	}
 	for _, name := range r.Unmonitored {
-		warnings = append(warnings, name+" refuses MONITOR or ECHO, so its messages and the code that it runs are unknown")
+		warnings = append(warnings, name+" refuses MONITOR or ECHO, so its messages and the commands of its scripts are unknown")
 	}
 	if len(r.Lacking) > 0 {
 		warnings = append(warnings, "only the C module has "+strings.Join(r.Lacking, ", "))
@@ -166,15 +171,19 @@ func (v *Verifier) row(c Call) *Row {
 	} else if c.IsFunction() {
 		name = "FCALL " + c.Args[1]
 	}
+	row := v.namedRow(name)
+	row.Calls, row.Function = row.Calls+1, c.IsFunction()
+	return row
+}
+
+func (v *Verifier) namedRow(name string) *Row {
 	if v.rows[name] == nil && len(v.rows) >= maxRows {
 		name = "(all others)"
 	}
 	if v.rows[name] == nil {
-		v.rows[name] = &Row{Name: name, Function: c.IsFunction(), Depends: map[string]int{},
-			recorded: map[string]int{}, replayed: map[string]bool{}}
+		v.rows[name] = &Row{Name: name, Depends: map[string]int{}, recorded: map[string]int{}, replayed: map[string]bool{}}
 		v.report.Rows = append(v.report.Rows, v.rows[name])
 	}
-	v.rows[name].Calls++
 	return v.rows[name]
 }
 
@@ -207,7 +216,7 @@ func callText(c Call) string {
 
 // Differs reports whether a real difference was found.
 func (r *Report) Differs() bool {
-	return r.DifferentKeys > 0 || slices.ContainsFunc(r.Rows, func(row *Row) bool { return row.Different > 0 })
+	return r.DifferentKeys+len(r.LibraryDifferences) > 0 || slices.ContainsFunc(r.Rows, func(row *Row) bool { return row.Different > 0 })
 }
 
 // Gaps says what was not verified.
@@ -244,16 +253,31 @@ func (r *Report) WriteDifferences(w io.Writer) {
 			note = " (its keys differed before the call)"
 		} else if d.Rollback != "" {
 			note = " (the script failed after a write, which " + d.Rollback + " rolls back: see script-rollback)"
-		} else if row.Function && r.Tolerance > 0 {
-			note = " (a function reads each server's own clock)"
+		} else if (row.Function || row.Callback) && r.Tolerance > 0 {
+			note = " (a library reads each server's own clock)"
 		}
-		fmt.Fprintf(w, "%s: the %s differs%s\n  #%d: %s\n", row.Name, d.What, note, d.Line, d.Call)
+		fmt.Fprintf(w, "%s: the %s differs%s\n%s", row.Name, d.What, note, d.place(row.Callback))
+		results(d)
+	}
+	for _, d := range r.LibraryDifferences[:min(len(r.LibraryDifferences), maxKeyExamples)] {
+		fmt.Fprintf(w, "the %s differs\n%s", d.What, d.place(true))
 		results(d)
 	}
 	for _, d := range r.KeyExamples {
 		fmt.Fprintf(w, "at the end: the %s differs\n", d.What)
 		results(d)
 	}
+}
+
+// place returns the line of the report that shows the call, which the difference may only follow.
+func (d *Difference) place(follows bool) string {
+	switch {
+	case d.Call == "":
+		return ""
+	case follows:
+		return fmt.Sprintf("  after #%d: %s\n", d.Line, d.Call)
+	}
+	return fmt.Sprintf("  #%d: %s\n", d.Line, d.Call)
 }
 
 // WriteText prints the report.
@@ -299,6 +323,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	for _, gap := range r.Gaps() {
 		fmt.Fprintln(t, "not verified:", gap)
+	}
+	if n := len(r.LibraryDifferences); n > 0 {
+		fmt.Fprintf(t, "differences in registrations, waiting jobs and failures of callbacks: %d\n", n)
 	}
 	fmt.Fprintf(t, "%d of %d calls and %d of %d keys differ; TTLs are compared to within %d ms\n", different, calls, r.DifferentKeys, r.Keys,
 		r.Tolerance)

@@ -30,20 +30,24 @@ const replyTimeout = time.Minute
 
 // Server is a connection to one side of a comparison.
 type Server struct {
-	Name string
+	Name       string
+	Twin       *Server // measures coverage if the server cannot; see coverage.go
+	Unmeasured string  // why the coverage is unknown
 
 	conn     net.Conn
 	in       *bufio.Reader
 	out      []byte
 	pending  int // requests in out
 	probeSHA string
-	monitor  *Server // nil if MONITOR is not available
-	rollback string  // its script-rollback; "no" for Redis
+	monitor  *Server    // nil if MONITOR is not available
+	rollback string     // its script-rollback; "no" for Redis
+	undo     [][]string // the commands that take back what the replay has set up
+	background
 }
 
 // NewServer takes a connection that speaks RESP2. The caller closes it.
 func NewServer(name string, conn net.Conn) *Server {
-	return &Server{Name: name, conn: conn, in: bufio.NewReaderSize(conn, 64<<10)}
+	return &Server{Name: name, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), background: background{fired: map[string]*firing{}}}
 }
 
 // send queues a request, and returns the index of its reply.
@@ -88,6 +92,45 @@ func (s *Server) Do(args ...string) (reply.Value, error) {
 		}
 	}
 	return replies[last], nil
+}
+
+// run is Do without the reply.
+func (s *Server) run(args ...string) error {
+	_, err := s.Do(args...)
+	return err
+}
+
+// doWithTwin is Do for a command that changes the server.
+func (s *Server) doWithTwin(args ...string) (reply.Value, error) {
+	v, err := s.Do(args...)
+	if s.Twin != nil {
+		if failed := s.Twin.run(args...); failed != nil && err == nil {
+			s.Unmeasured = cmp.Or(s.Unmeasured, failed.Error())
+		}
+	}
+	return v, err
+}
+
+// Restore takes back what the replay has set up: probes in code, and pauses. With clean it also removes the replay's timers and dead
+// letters. conn is a new connection, because an interrupt closes the others.
+func (s *Server) Restore(conn net.Conn, clean bool) (err error) {
+	s.conn, s.in, s.out, s.pending, s.Twin = conn, bufio.NewReader(conn), nil, 0, nil
+	if clean {
+		err = s.removeJobs()
+	}
+	for _, args := range s.undo {
+		err = cmp.Or(err, s.run(args...))
+	}
+	return cmp.Or(err, s.releaseJobs())
+}
+
+// fields returns the fields of a reply that is a map.
+func fields(v reply.Value) map[string]reply.Value {
+	m := make(map[string]reply.Value, len(v.Elems)/2)
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		m[v.Elems[i].Text] = v.Elems[i+1]
+	}
+	return m
 }
 
 // Info runs INFO.

@@ -3,6 +3,7 @@ package verify
 // This file wraps the calls whose results are unpredictable in tape.lua.
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -46,10 +48,11 @@ const (
 type taper struct {
 	kinds   map[string]string // by command
 	mention *regexp.Regexp    // matches the scripts that may use anything unpredictable
-	prelude string
+	tape    string            // tape.lua on one line
 }
 
-func newTaper() *taper {
+// newTaper takes whether both servers' clocks show the time of the log.
+func newTaper(virtualTime bool) *taper {
 	t := &taper{kinds: map[string]string{}}
 	names, fields := []string{"gt", "lt"}, []string(nil)
 	for line := range strings.Lines(unpredictable + "\n" + conditional) {
@@ -63,7 +66,8 @@ func newTaper() *taper {
 	}
 	t.mention = regexp.MustCompile(`(?i)math\.random|call\(\s*[a-z_]|['"\[](` + strings.Join(names, "|") + `)['"\]]`)
 	code := regexp.MustCompile(`(?m)^--.*`).ReplaceAllString(tapeSource, "")
-	t.prelude = strings.Replace(strings.Join(strings.Fields(code), " "), "KINDS", "{"+strings.Join(fields, ",")+"}", 1)
+	constants := strings.NewReplacer("KINDS", "{"+strings.Join(fields, ",")+"}", "VIRTUAL_TIME", strconv.FormatBool(virtualTime))
+	t.tape = constants.Replace(strings.Join(strings.Fields(code), " "))
 	return t
 }
 
@@ -81,14 +85,26 @@ func (t *taper) needs(c Call) bool {
 	return c.Name() != "xreadgroup" || has("claim")
 }
 
-// wrap returns a script that runs source with a tape. Its lines stay the same.
+// wrapperHead precedes the code of a wrapped script.
+const wrapperHead = "local script = function(redis, server, ...) "
+
+// wrap returns a script that runs source with a tape. Its lines stay the same, and the tape's code is on a last one.
 func (t *taper) wrap(source string) string {
 	shebang := ""
 	if strings.HasPrefix(source, "#!") {
 		shebang, source, _ = strings.Cut(source, "\n")
 		shebang += "\n"
 	}
-	return shebang + "return (function(...) " + t.prelude + " end)(function(redis, server, ...) " + source + "\nend)"
+	return shebang + wrapperHead + source + "\nend " + t.tape
+}
+
+// failed reports whether a reply of the first side shows a Lua error on the line of the tape's code, which the script may have caught.
+func (t *taper) failed(c Call, v reply.Value) bool {
+	if !strings.Contains(v.Text, "user_script:") {
+		return slices.ContainsFunc(v.Elems, func(e reply.Value) bool { return t.failed(c, e) })
+	}
+	text := cmp.Or(c.texts[0], t.wrap(plainCommand))
+	return strings.Contains(v.Text, fmt.Sprintf("user_script:%d: ", strings.Count(textfile.ToLF(text), "\n")+1))
 }
 
 // request returns what one side is sent for a call. tape is "" for the first side.
@@ -121,13 +137,15 @@ type outcome struct {
 	effects *effects // nil without MONITOR
 	// undeclared is a difference in a key that the call has written, and that neither it nor the log names. Only the second side has it.
 	undeclared *Difference
+	twin       *reply.Value // the reply of the side's twin, if it has one
 }
 
 func outcomeOf(c Call, v reply.Value) outcome {
 	if !c.taped || len(v.Elems) < 4 {
 		return outcome{reply: v}
 	}
-	o := outcome{reply.Value{Kind: '$', Null: true}, v.Elems[0].Text, v.Elems[1].Text, integer(v.Elems[2]), integer(v.Elems[3]), nil, nil}
+	o := outcome{reply: reply.Value{Kind: '$', Null: true}, tape: v.Elems[0].Text, cause: v.Elems[1].Text, gap: integer(v.Elems[2]),
+		margin: integer(v.Elems[3])}
 	if len(v.Elems) > 4 {
 		o.reply = v.Elems[4]
 	}

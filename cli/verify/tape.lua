@@ -1,7 +1,6 @@
 -- Runs a script so that it gets the same unpredictable inputs on both servers. The first server records them on a tape. The second
 -- runs the same commands, and uses a recorded reply only if its own differs in nothing but time, chance or order.
--- This text is joined into one line, so comments must stand on lines of their own.
-local script = ...
+-- This text is joined into one line, so comments must stand on lines of their own. The function script precedes it.
 local real = redis
 local input = table.remove(ARGV)
 local recordedAt = table.remove(ARGV)
@@ -134,29 +133,46 @@ local function pop(chosen, key, count)
   return true
 end
 
--- Gives a new stream entry the time of the log, unless the stream is past it.
+-- Gives a new stream entry the time of the log, unless the stream is past it. An idempotent XADD takes no ID, so on real clocks the
+-- stream's last ID is first moved some seconds ahead of both.
 local function xadd(call, ...)
-  local args, i = {...}, 3
-  local widths = {NOMKSTREAM = 1, KEEPREF = 1, DELREF = 1, ACKED = 1, MAXLEN = 2, MINID = 2, LIMIT = 2}
+  local args, i, given = {...}, 3, {}
+  local widths = {NOMKSTREAM = 1, KEEPREF = 1, DELREF = 1, ACKED = 1, MAXLEN = 2, MINID = 2, LIMIT = 2, IDMP = 3, IDMPAUTO = 2}
   while widths[tostring(args[i]):upper()] do
-    i = i + widths[args[i]:upper()] + ((args[i + 1] == '~' or args[i + 1] == '=') and 1 or 0)
+    local option = args[i]:upper()
+    local trims = option == 'MAXLEN' or option == 'MINID'
+    given[option], i = true, i + widths[option] + (trims and (args[i + 1] == '~' or args[i + 1] == '=') and 1 or 0)
   end
-  if args[i] == '*' then
-    cause = 'time'
-    for _, millis in ipairs({recordedAt, string.format('%.0f', math.floor(now / 1000))}) do
+  if args[i] ~= '*' then return call(...) end
+  cause = 'time'
+  local ahead = not VIRTUAL_TIME and string.format('%.0f', (math.floor(now / 5000000) + 2) * 5000) or nil
+  if not (given.IDMP or given.IDMPAUTO) then
+    for _, millis in ipairs({recordedAt, string.format('%.0f', math.floor(now / 1000)), ahead}) do
       args[i] = millis .. '-*'
       local id = real.pcall(unpack(args, 1, select('#', ...)))
       if type(id) ~= 'table' then return id end
     end
+  elseif ahead then
+    if not given.NOMKSTREAM and real.pcall('EXISTS', args[2]) == 0 then
+      real.pcall('XGROUP', 'CREATE', args[2], 'verify', '$', 'MKSTREAM')
+      real.pcall('XGROUP', 'DESTROY', args[2], 'verify')
+    end
+    real.pcall('XSETID', args[2], ahead .. '-0')
   end
   return call(...)
+end
+
+local function comparesTTL(...)
+  for _, arg in ipairs({...}) do
+    if tostring(arg):upper():find('^[GL]T$') then return true end
+  end
 end
 
 local function intercept(call)
   return function(...)
     local name = tostring((...)):lower()
     local kind = kinds[name]
-    if kind == 'conditional' and not table.concat({select(4, ...)}, ' '):upper():find('[GL]T') then kind = nil end
+    if kind == 'conditional' and not comparesTTL(select(4, ...)) then kind = nil end
     if not kind then return call(...) end
     if kind == 'xadd' then return xadd(call, ...) end
     if kind == 'time' then
@@ -192,5 +208,6 @@ local function intercept(call)
 end
 
 local proxy = setmetatable({call = intercept(real.call), pcall = intercept(real.pcall)}, {__index = real})
-local result = script(proxy, rawget(_G, 'server') and proxy)
+-- The tail call keeps this line out of the message of error(text, 2).
+local result = (function() return script(proxy, rawget(_G, 'server') and proxy) end)()
 return {replaying and '' or cmsgpack.pack(tape), cause, gap, margin, result}

@@ -1,10 +1,11 @@
 package verify
 
-// This file follows MONITOR on each side, to learn what a call has done besides its reply: its commands, its messages, and which
-// changed code it has run. ECHO marks the calls in that output. It is read after each batch, on the caller's goroutine.
+// This file follows MONITOR on each side, to learn what a call has done besides its reply: its commands and its messages.
+// ECHO marks the calls in that output. A goroutine reads it while the caller's waits for the server.
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"fmt"
 	"net"
@@ -21,18 +22,24 @@ import (
 const (
 	endOfCalls = "-"
 	endOfBatch = "."
-	pieceRan   = "r" // and its number
 )
 
 // effects are what MONITOR has shown of one call.
 type effects struct {
 	commands monitorlog.Trace
-	messages []string
+	messages []message
+	key      string           // of the callback's run that is being read
 	edited   bool             // the sides may run different code, and so write keys that the log does not show
 	written  []monitorlog.Key // if so, the first maxWritten of them
 }
 
 const maxWritten = 64
+
+// A message is a PUBLISH or SPUBLISH with its arguments.
+type message struct {
+	key   string // of the callback's run that has sent it
+	words [3]string
+}
 
 // Monitor takes a second connection to the server, which the caller closes. If the server refuses MONITOR or ECHO, the report says so.
 func (s *Server) Monitor(conn net.Conn) error {
@@ -45,6 +52,7 @@ func (s *Server) Monitor(conn net.Conn) error {
 	}
 	if err == nil && replies[0].Kind != '-' {
 		s.monitor = m
+		err = conn.SetDeadline(time.Time{})
 	}
 	return err
 }
@@ -58,53 +66,77 @@ func (v *Verifier) mark(s *Server, marker string) {
 	}
 }
 
-// readEffects returns the effects of the batch's calls, or nil without MONITOR.
-func (v *Verifier) readEffects(s *Server) ([]effects, error) {
+// observe runs work, and meanwhile reads what the server's MONITOR shows. It fills calls, which has the calls that work marks, and adds
+// to s.fired.
+func (v *Verifier) observe(s *Server, calls []effects, work func() error) error {
+	return v.listen(s, func() error { return v.readEffects(s, calls) }, work)
+}
+
+// ignoreMonitors runs work on both sides, and discards what MONITOR shows of it.
+func (v *Verifier) ignoreMonitors(work func() error) error {
+	discard := func(s *Server, work func() error) error {
+		return v.listen(s, func() error {
+			for end := []byte(v.token + endOfBatch); ; {
+				if line, err := s.monitor.in.ReadSlice('\n'); bytes.Contains(line, end) || err != nil && err != bufio.ErrBufferFull {
+					return err
+				}
+			}
+		}, work)
+	}
+	return discard(v.Servers[0], func() error { return discard(v.Servers[1], work) })
+}
+
+// listen runs work, and concurrently read, which must end at the marker endOfBatch. A server drops a monitor that is far behind.
+func (v *Verifier) listen(s *Server, read, work func() error) error {
 	if s.monitor == nil {
-		return nil, nil
+		return work()
 	}
-	if _, err := s.Do("ECHO", v.token+endOfBatch); err != nil {
-		return nil, err
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	err := work()
+	if err == nil {
+		_, err = s.Do("ECHO", v.token+endOfBatch)
 	}
-	var all []effects
-	for _, u := range v.batch {
-		for _, c := range u.calls {
-			all = append(all, effects{edited: c.IsFunction() || c.Sources[0] != c.Sources[1]})
-		}
+	if err != nil {
+		s.monitor.conn.Close()
+	} else {
+		s.monitor.conn.SetReadDeadline(time.Now().Add(replyTimeout))
 	}
+	err = cmp.Or(err, <-done)
+	s.monitor.conn.SetReadDeadline(time.Time{})
+	return err
+}
+
+func (v *Verifier) readEffects(s *Server, calls []effects) error {
 	marker := `"ECHO" "` + v.token
-	for current := -1; ; {
-		line, err := readLine(s.monitor.conn, s.monitor.in)
+	var call, current *effects
+	for {
+		line, err := s.monitor.in.ReadString('\n')
 		if err != nil {
-			return nil, fmt.Errorf("MONITOR on %s: %w", s.Name, err)
+			return fmt.Errorf("MONITOR on %s: %w", s.Name, err)
 		}
+		line = strings.TrimSpace(line)
 		head, words, _ := strings.Cut(line, "] ")
 		if strings.Contains(head, " [") && !strings.HasPrefix(words, `"`) { // an IPv6 address has brackets of its own
 			_, words, _ = strings.Cut(words, "] ")
 		}
 		text, marked := strings.CutPrefix(words, marker)
-		text, ran := strings.CutPrefix(strings.TrimSuffix(text, `"`), pieceRan)
+		text = strings.TrimSuffix(text, `"`)
 		switch number, err := strconv.Atoi(text); {
-		case marked && ran:
-			v.ran[number] = true
 		case marked && text == endOfBatch:
-			return all, nil
-		case marked && err == nil && number < len(all):
-			current = number
+			return nil
+		case marked && err == nil && number < len(calls):
+			call, current = &calls[number], &calls[number]
 		case marked:
-			current = -1
-		case current >= 0 && strings.HasSuffix(head, " "+monitorlog.ScriptClient):
-			v.addEffect(&all[current], line, words)
+			call, current = nil, nil
+		case strings.HasSuffix(head, " "+monitorlog.CallbackClient):
+			current = s.callbackBegins(words)
+		case !strings.HasSuffix(head, " "+monitorlog.ScriptClient):
+			current = call
+		case current != nil:
+			v.addEffect(current, line, words)
 		}
 	}
-}
-
-func readLine(conn net.Conn, in *bufio.Reader) (string, error) {
-	if in.Buffered() < in.Size()/2 {
-		conn.SetReadDeadline(time.Now().Add(replyTimeout))
-	}
-	line, err := in.ReadString('\n')
-	return strings.TrimSpace(line), err
 }
 
 // addEffect takes a line of a script, and its part that follows the client.
@@ -119,7 +151,7 @@ func (v *Verifier) addEffect(e *effects, line, text string) {
 	}
 	if name == "publish" || name == "spublish" {
 		if words, err := reply.Words(text); err == nil && len(words) == 3 {
-			e.messages = append(e.messages, name, words[1], words[2])
+			e.messages = append(e.messages, message{e.key, [3]string{name, words[1], words[2]}})
 		}
 	} else if spec := v.Commands.Lookup([]byte(name)); e.edited && spec != nil && spec.Flags&command.Write != 0 {
 		if r := monitorlog.ParseLine(line); r != nil && len(e.written) < maxWritten {
@@ -154,28 +186,31 @@ func (v *Verifier) compareUndeclared() error {
 	}
 	s, err := v.snapshots(keys, smallValues)
 	for i := 0; i < len(keys) && err == nil; i++ {
-		if d := v.compareKey(keys[i], s, i, v.tolerance()); d != nil && !v.expiring(s, i) && !v.fieldExpiring(s, i) {
-			if writers[i].undeclared = d; len(v.diverged) < maxDiverged {
-				v.diverged[keys[i]] = true
-			}
+		if d := v.compareWritten(keys[i], s, i); d != nil {
+			writers[i].undeclared = d
+			v.noteDiverged(keys[i])
 		}
 	}
 	return err
 }
 
+// compareWritten is compareKey for snapshots that were taken some time after the write.
+func (v *Verifier) compareWritten(key monitorlog.Key, s [2]snapshot, i int) *Difference {
+	if d := v.compareKey(key, s, i, v.tolerance()); d != nil && !v.expiring(s, i) && !v.fieldExpiring(s, i) {
+		return d
+	}
+	return nil
+}
+
 // compareEffects compares the messages of a call. It counts whether the call did what the log shows.
 func (v *Verifier) compareEffects(row *Row, c Call, sides [2]*effects) *Difference {
-	var messages [2]string
 	reproduced := false
-	for side, e := range sides {
+	for _, e := range sides {
 		if e == nil {
 			continue
 		}
 		for _, name := range e.commands.Names {
 			row.replayed[name] = true
-		}
-		for _, word := range e.messages {
-			messages[side] += " " + v.quote(word)
 		}
 		reproduced = reproduced || c.Issued != nil && e.commands.Equal(c.Issued)
 	}
@@ -189,10 +224,23 @@ func (v *Verifier) compareEffects(row *Row, c Call, sides [2]*effects) *Differen
 			}
 		}
 	}
+	return v.compareMessages(row, sides)
+}
+
+// compareMessages takes nil for a side without MONITOR.
+func (v *Verifier) compareMessages(row *Row, sides [2]*effects) *Difference {
+	var messages [2]string
+	for side, e := range sides {
+		var words []string
+		for _, m := range cmp.Or(e, &effects{}).messages {
+			words = append(words, v.quote(m.words[0]), v.quote(m.words[1]), v.quote(m.words[2]))
+		}
+		messages[side] = strings.Join(words, " ")
+	}
 	if sides[0] == nil || sides[1] == nil {
 		row.unheard = row.unheard || messages != [2]string{}
 	} else if messages[0] != messages[1] {
-		return differ("list of published messages", "["+strings.TrimSpace(messages[0])+"]", "["+strings.TrimSpace(messages[1])+"]")
+		return differ("list of published messages", "["+messages[0]+"]", "["+messages[1]+"]")
 	}
 	return nil
 }

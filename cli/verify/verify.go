@@ -2,7 +2,8 @@
 //
 // A script that uses time, randomness or an unspecified order is not excused. It gets the same inputs on both sides (tape.lua), and its
 // results must then be equal. Each unit runs in a transaction between two probes of its keys, which ties a difference to its call.
-// A pass needs evidence, so MONITOR shows what each call has done (trace.go), and changed code reports that it runs (versions.go).
+// A pass needs evidence, so MONITOR shows what each call has done (trace.go), and the VM which changed code has run (coverage.go).
+// Triggers, timers and consumers run between the units, at the same points on both sides (callbacks.go).
 // The caller's goroutine does the work.
 package verify
 
@@ -10,7 +11,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -18,9 +18,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench/monitorlog"
-	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/scripting/project/changes"
+	"github.com/evald/evald/scripts"
 )
 
 const (
@@ -58,6 +59,7 @@ type Options struct {
 	VirtualTime bool
 	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log
 	KeepData    bool  // the servers must not be flushed
+	RunWaiting  bool  // with VirtualTime: after the log, waiting jobs run early if changed code is still untested
 	Progress    func(step string, done, total int)
 	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
 	Waits       func()     // set with Sent; is called for each blocking pop, which Sent only gets when it is served
@@ -74,13 +76,14 @@ type Verifier struct {
 	shift  int64 // from the log's times to what TIME returns on real clocks
 
 	waiting waiters
+	callbacks
 
-	token    string // begins the markers in MONITOR
-	scripts  map[any]*script
-	changes  map[Versions]*change
-	pieces   int          // of all changes
-	ran      map[int]bool // by the number of the piece
-	replaced [2][]string  // the sources of the libraries that are loaded with instrumentation
+	token          string // begins the markers in MONITOR
+	scripts        map[any]*script
+	changes        map[Versions]*change
+	libraryChanges changes.Libraries
+	headers        [2]map[string]scripts.Header // of the functions that check their keys, by name in lower case
+	last           *Call                        // nil before the first
 
 	minLag, maxLag int64                    // of the second server's clock at the same call, in ms
 	diverged       map[monitorlog.Key]bool  // their difference has been reported
@@ -91,10 +94,10 @@ type Verifier struct {
 
 // New prepares the servers.
 func New(o Options) (*Verifier, error) {
-	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(), token: "evald:" + rand.Text()[:8] + ":",
-		scripts: map[any]*script{}, changes: map[Versions]*change{}, ran: map[int]bool{}, shift: math.MinInt64,
+	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(o.VirtualTime), token: "evald:" + rand.Text()[:8] + ":",
+		scripts: map[any]*script{}, changes: map[Versions]*change{}, shift: math.MinInt64, callbacks: newCallbacks(),
 		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, spoiled: map[monitorlog.Key]bool{},
-		due: map[monitorlog.Key]int64{}}
+		due: map[monitorlog.Key]int64{}, headers: [2]map[string]scripts.Header{{}, {}}}
 	for side, s := range o.Servers {
 		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
 		if err != nil {
@@ -123,17 +126,8 @@ func (v *Verifier) tolerance() int64 {
 
 // add appends a unit to the batch.
 func (v *Verifier) add(calls []Call) (_ *unit, err error) {
-	later := v.VirtualTime && calls[0].Micros/1000 > v.now/1000
-	if later || len(v.batch) == batchUnits || len(v.batch) > 0 && calls[0].Micros-v.batch[0].calls[0].Micros > batchMicros {
-		if err := v.flush(); err != nil {
-			return nil, err
-		}
-	}
-	if later {
-		v.now = calls[0].Micros
-		if err := v.OnBoth("DEBUG", "CLOCK", strconv.FormatInt(v.now, 10)); err != nil {
-			return nil, err
-		}
+	if err := v.advance(calls[0].Micros); err != nil {
+		return nil, err
 	}
 	u := &unit{calls: calls}
 	for i, c := range calls {
@@ -155,7 +149,29 @@ func (v *Verifier) add(calls []Call) (_ *unit, err error) {
 		return nil, err
 	}
 	v.batch = append(v.batch, u)
+	v.redeployed = slices.ContainsFunc(calls, func(c Call) bool { return c.Name() == "function" })
 	return u, nil
+}
+
+// advance does what must precede a unit at a time of the log. It ends the batch if that is full, or if callbacks may follow it.
+func (v *Verifier) advance(micros int64) error {
+	if v.last == nil && len(v.batch) == 0 {
+		if err := v.readCoverage(true); err != nil {
+			return err
+		}
+	}
+	later := v.VirtualTime && micros/1000 > v.now/1000
+	if later || v.redeployed || v.registered || len(v.batch) == batchUnits ||
+		len(v.batch) > 0 && micros-v.batch[0].calls[0].Micros > batchMicros {
+		if err := v.flush(); err != nil {
+			return err
+		}
+	}
+	if err := v.runJobsUntil(micros); err != nil || !later {
+		return err
+	}
+	v.now = micros
+	return v.OnBoth("DEBUG", "CLOCK", strconv.FormatInt(v.now, 10))
 }
 
 // OnBoth runs a command that must succeed on both servers, after the calls so far.
@@ -163,7 +179,7 @@ func (v *Verifier) OnBoth(args ...string) error {
 	err := v.flush()
 	for _, s := range v.Servers {
 		if err == nil {
-			_, err = s.Do(args...)
+			_, err = s.doWithTwin(args...)
 		}
 	}
 	return err
@@ -173,8 +189,11 @@ func (v *Verifier) flush() error {
 	if len(v.batch) == 0 {
 		return nil
 	}
+	v.stepBegan = time.Now()
 	for side := range v.Servers {
 		if err := v.run(side); err != nil {
+			return err
+		} else if err := v.runTwin(side); err != nil {
 			return err
 		}
 	}
@@ -183,8 +202,12 @@ func (v *Verifier) flush() error {
 	}
 	for _, u := range v.batch {
 		v.judge(u)
+		v.last = &u.calls[len(u.calls)-1]
 	}
 	v.batch = nil
+	if err := v.compareCallbacks(); err != nil {
+		return err
+	}
 	for key := range v.spoiled {
 		if !v.large[key] { // copying it after each batch would take too long
 			v.raced[key] = true
@@ -195,43 +218,57 @@ func (v *Verifier) flush() error {
 	return v.repairRaced()
 }
 
+// sendUnit queues the transaction of a unit, and appends a place for the effects of each call.
+func (v *Verifier) sendUnit(side int, u *unit, shown []effects) []effects {
+	s := v.Servers[side]
+	s.send("MULTI")
+	s.send(v.probe(s, u.keys, noValues)...)
+	for i, c := range u.calls {
+		tape := ""
+		if side == 1 {
+			tape = u.outcomes[0][i].tape
+		}
+		v.mark(s, strconv.Itoa(len(shown)))
+		shown = append(shown, effects{edited: c.IsFunction() || c.Sources[0] != c.Sources[1]})
+		s.send("SELECT", strconv.Itoa(c.DB))
+		if v.Shared[side] != nil && c.isFlush() {
+			s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
+		} else {
+			s.send(v.taper.request(c, side, tape)...)
+		}
+	}
+	v.mark(s, endOfCalls)
+	s.send(v.probe(s, u.keys, smallValues)...)
+	s.send("EXEC")
+	return shown
+}
+
 // run runs the batch on one side.
 func (v *Verifier) run(side int) error {
-	s, ends, calls := v.Servers[side], []int{-1}, 0
-	for _, u := range v.batch {
-		s.send("MULTI")
-		s.send(v.probe(s, u.keys, noValues)...)
-		for i, c := range u.calls {
-			tape := ""
-			if side == 1 {
-				tape = u.outcomes[0][i].tape
-			}
-			v.mark(s, strconv.Itoa(calls))
-			calls++
-			s.send("SELECT", strconv.Itoa(c.DB))
-			if v.Shared[side] != nil && c.isFlush() {
-				s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
-			} else {
-				s.send(v.taper.request(c, side, tape)...)
-			}
+	s, spans := v.Servers[side], make([][2]int, len(v.batch)) // of each unit's replies
+	var shown []effects
+	for n, u := range v.batch {
+		s.sendAs(v.callerOf(u), func() {
+			from := s.pending
+			shown = v.sendUnit(side, u, shown)
+			spans[n] = [2]int{from, s.pending}
+		})
+	}
+	var replies []reply.Value
+	err := v.observe(s, shown, func() (err error) {
+		if replies, err = s.exchange(); err != nil {
+			return err
 		}
-		v.mark(s, endOfCalls)
-		s.send(v.probe(s, u.keys, smallValues)...)
-		ends = append(ends, s.send("EXEC"))
-	}
-	replies, err := s.exchange()
-	if err != nil {
-		return err
-	}
-	shown, err := v.readEffects(s)
+		return v.awaitCallbacks(s)
+	})
 	if err != nil {
 		return err
 	}
 	for n, u := range v.batch {
-		if err := u.receive(side, replies[ends[n]+1:ends[n+1]+1]); err != nil {
+		if err := u.receive(side, replies[spans[n][0]:spans[n][1]]); err != nil {
 			return fmt.Errorf("line %d on %s: %w", u.calls[0].Line, s.Name, err)
 		}
-		for i := 0; i < len(u.calls) && shown != nil; i++ {
+		for i := 0; i < len(u.calls) && s.monitor != nil; i++ {
 			u.outcomes[side][i].effects, shown = &shown[0], shown[1:]
 		}
 	}
@@ -241,7 +278,7 @@ func (v *Verifier) run(side int) error {
 // receive takes the replies from MULTI to EXEC.
 func (u *unit) receive(side int, replies []reply.Value) error {
 	if i := slices.IndexFunc(replies, func(v reply.Value) bool { return v.Kind == '-' }); i >= 0 {
-		u.outcomes[side] = slices.Repeat([]outcome{{reply: replies[i]}}, len(u.calls))
+		u.outcomes[side] = slices.Repeat([]outcome{{reply: withoutAbort(replies[i])}}, len(u.calls))
 		return nil
 	}
 	results := replies[len(replies)-1].Elems
@@ -305,8 +342,10 @@ func (v *Verifier) judge(u *unit) {
 		case ofModule && len(u.calls) == 1 && (u.after[0] != nil) != (u.after[1] != nil): // a C module checks the arity itself
 			row.Equal++
 			row.Passed++
-		case !ran || a.reply.Kind == '-' && didNotRun.MatchString(a.reply.Text):
+		case !ran && !byCallback.MatchString(a.reply.Text) || a.reply.Kind == '-' && didNotRun.MatchString(a.reply.Text):
 			row.skip(c, "both sides reply "+shorten(first, 200))
+		case c.taped && v.taper.failed(c, a.reply):
+			row.skip(c, "verify's wrapper fails on both sides with "+shorten(first, 200))
 		case b.cause != "":
 			row.Depends[b.cause]++
 			row.Passed++
@@ -316,6 +355,9 @@ func (v *Verifier) judge(u *unit) {
 		}
 		if a.reply.Kind == '-' && d == nil {
 			row.Errors++
+		}
+		if !raced && d == nil {
+			v.checkTwins(u, i, first)
 		}
 		differs = differs || d != nil
 	}
@@ -368,15 +410,19 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 		if d == nil || v.diverged[key] {
 			continue
 		}
-		if len(v.diverged) < maxDiverged {
-			v.diverged[key] = true
-		}
+		v.noteDiverged(key)
 		if lastCall == nil {
 			lastCall = v.lastCalls(u)
 		}
 		found[lastCall[key]] = cmp.Or(found[lastCall[key]], d)
 	}
 	return found
+}
+
+func (v *Verifier) noteDiverged(key monitorlog.Key) {
+	if len(v.diverged) < maxDiverged {
+		v.diverged[key] = true
+	}
 }
 
 // lastCalls returns the index of the last call that uses each key of a unit.
@@ -401,75 +447,4 @@ func (v *Verifier) snapshots(keys []monitorlog.Key, values string) (s [2]snapsho
 	lag := s[1].now() - s[0].now()
 	v.minLag, v.maxLag = min(v.minLag, lag), max(v.maxLag, lag)
 	return s, nil
-}
-
-// Finish compares all keys of all databases, and returns the report.
-func (v *Verifier) Finish() (*Report, error) {
-	if err := v.flush(); err != nil {
-		return nil, err
-	}
-	for _, s := range v.Servers {
-		if s.monitor == nil {
-			v.report.Unmonitored = append(v.report.Unmonitored, s.Name)
-		} else {
-			s.monitor.conn.Close()
-		}
-		_, _ = s.Do("CLIENT", "NO-TOUCH", "ON") // the server may have others' keys. Redis 7.0 refuses it
-	}
-	for side, s := range v.Servers {
-		info, err := s.Info()
-		if err != nil {
-			return nil, err
-		}
-		done := 0
-		for _, db := range slices.Sorted(maps.Keys(info.Databases())) {
-			inDB := func(args ...string) (reply.Value, error) {
-				s.send("SELECT", strconv.Itoa(db)) // comparePage may have selected another
-				return s.Do(args...)
-			}
-			for page, err := range remote.Scan(inDB, remote.ScanStart, "COUNT", "64") {
-				if err == nil {
-					err = v.comparePage(side, db, page.Keys)
-				}
-				if err != nil {
-					return nil, err
-				}
-				done += len(page.Keys)
-				v.Progress("keys of "+s.Name, done, int(info.Keys()))
-			}
-		}
-	}
-	v.report.Tolerance, v.report.Untested = v.tolerance(), v.untested()
-	v.report.findEvidence()
-	if err := v.reportModules(); err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(v.report.Rows, func(a, b *Row) int { return b.Calls - a.Calls })
-	return &v.report, nil
-}
-
-func (v *Verifier) comparePage(side, db int, names []string) error {
-	keys := make([]monitorlog.Key, len(names))
-	for i, name := range names {
-		keys[i] = monitorlog.Key{DB: db, Name: name}
-	}
-	s, err := v.snapshots(keys, allValues)
-	if err != nil {
-		return err
-	}
-	for i, key := range keys {
-		if side == 1 && s[0].expiry(i) != absent || v.expiring(s, i) { // the first side's keys are done
-			continue
-		}
-		v.report.Keys++
-		if d := v.compareKey(key, s, i, v.tolerance()); d != nil && !v.fieldExpiring(s, i) {
-			v.report.DifferentKeys++
-			if !v.diverged[key] && len(v.report.KeyExamples) < maxKeyExamples {
-				v.report.KeyExamples = append(v.report.KeyExamples, d)
-			}
-		} else {
-			v.checkDumps(key, s, i)
-		}
-	}
-	return nil
 }

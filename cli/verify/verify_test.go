@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/evald/evald/bench/monitorlog"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 // pair is two servers whose clocks move only when a test says so.
@@ -21,7 +23,8 @@ type pair struct {
 func newPair(t *testing.T) *pair {
 	p, o := &pair{t: t}, Options{Commands: command.NewTable(command.Families()...), Progress: func(string, int, int) {}}
 	for side := range p.servers {
-		p.servers[side] = evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0)})
+		config := map[string]string{"enable-debug-command": "yes"}
+		p.servers[side] = evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0), Config: config})
 		o.Servers[side] = p.connect(func() (net.Conn, error) { return p.servers[side].Dial(t.Context(), "", "") })
 	}
 	v, err := New(o)
@@ -170,5 +173,37 @@ func TestRollbackIsNamed(t *testing.T) {
 	p.eval("redis.call('SET', 'k', 1) redis.call('INCR', 'text')", "", "")
 	if r, text := p.finish(); !r.Differs() || !strings.Contains(text, "failed after a write, which second rolls back: see script-rollback") {
 		t.Errorf("the report does not name the rollback:\n%s", text)
+	}
+}
+
+func TestFailureOfTheWrapperIsNoAgreement(t *testing.T) {
+	for _, source := range []string{"return %s", "return {pcall(function() %s end)}"} {
+		p := newPair(t)
+		p.taper.tape = strings.Replace(p.taper.tape, "cause = 'time' return {", "cause = nil .. 'time' return {", 1)
+		p.eval("\n"+fmt.Sprintf(source, "redis.call('TIME')"), "", "")
+		if r, text := p.finish(); r.Rows[0].Passed > 0 || !strings.Contains(text, "skipped, first at line 0: verify's wrapper fails") {
+			t.Errorf("%s:\n%s", source, text)
+		}
+	}
+	p := newPair(t)
+	p.eval("redis.call('TIME') error('its own', 2)", "", "")
+	if r, text := p.finish(); r.Rows[0].Passed != 1 {
+		t.Errorf("the script's own error does not count:\n%s", text)
+	}
+}
+
+func TestCallbacksThatNeverEnd(t *testing.T) {
+	const source = `#!lua name=l
+		local again again = redis.register_timer{name = 'again', callback = function(e) again.after(e.key, 0) end}
+		redis.register_function('f', function() again.after('k', 0) end)`
+	p := newPair(t)
+	p.VirtualTime, p.patience = true, 0
+	for side, s := range p.Servers {
+		p.check(p.LoadLibrary(Versions{"l", [2]string{source, source}}, side))
+		testwait.For(t, "the deployment", func() bool { busy, err := p.busy(s); return !busy || err != nil })
+	}
+	p.check(p.Add(Call{Request: &monitorlog.Request{Args: []string{"fcall", "f", "0"}}}))
+	if _, err := p.Finish(); err == nil || !strings.Contains(err.Error(), "are still running") {
+		t.Errorf("Finish() = %v, want it to give up", err)
 	}
 }

@@ -178,6 +178,15 @@ func logCases() []toolCase {
 		}, []toolStep{
 			{"bench --addr $server --clients 1 --monitor log --html report.html --save report.json", 0, "f1"},
 		}},
+		{"logged timers", 100, func(w *workspace) {
+			const source = "#!lua name=l\nlocal t = redis.register_timer{name = 't', callback = function(e) redis.call('INCR', e.key) end}\n" +
+				"redis.register_function('f', function(keys) t.after(keys[1], 3600000) end)"
+			w.write("log", w.times(logged("1", "FCALL", "f", "1", "k%i")))
+			w.write("old/l.lua", source)
+			w.write("new/l.lua", strings.Replace(source, "e.key", "e.key .. ''", 1))
+		}, []toolStep{
+			{"verify --monitor log --dir new --against old", 0, "0 of %n keys differ"},
+		}},
 		{"blocked clients", 50, func(w *workspace) {
 			w.write("log", w.times(logged("2%i", "BLPOP", "q%i", "0"))+w.times(logged("1", "RPUSH", "q%i", "job")))
 		}, []toolStep{

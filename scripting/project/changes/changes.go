@@ -1,7 +1,8 @@
-// Package changes finds the code in which two versions of a Lua source differ, and instruments it to report when it runs.
+// Package changes finds the code in which two versions of a Lua source differ.
 //
 // Lines are too coarse for that: `if empty then return -1 end` runs without its return. The unit is a piece of code that may be skipped
 // while the code around it runs: a statement, the condition of an elseif or until, or the right operand of `and` or `or`.
+// SCRIPT COVERAGE BRANCHES reports the offsets of those that have run.
 package changes
 
 import (
@@ -17,28 +18,22 @@ import (
 // maxCells bounds the table of the longest common subsequence. Beyond it, all between the first and the last change counts as changed.
 const maxCells = 32 << 20
 
-// How to call the function that reports a piece, without changing the value of the expression that follows. It returns true.
-const (
-	beforeStatement = " __ran(%d);"
-	beforeAnd       = " __ran(%d) and "
-	beforeOr        = " not __ran(%d) or "
-)
-
 // A Piece is code that runs as a whole, without the pieces that it contains.
 type Piece struct {
-	Line       int
-	InFunction bool
+	Line, Offset int
+	InFunction   bool
 	// Shared is equal for the copies of a piece in scripts that include the same function. It is "" outside such functions.
 	Shared string
 
-	offset int
-	probe  string // "" for a source that does not compile
-	code   string // equal for pieces that differ only in layout and comments
+	code        string // equal for pieces that differ only in layout and comments
+	reads, sets []use  // see library.go
+	index       int    // among the pieces of its source
 }
 
 // Between returns the pieces of each version that the other lacks, in the order of the source.
-func Between(sources [2]string) (changed [2][]Piece) {
-	a, b := split(sources[0]), split(sources[1])
+func Between(sources [2]string) [2][]Piece { return between(split(sources[0]), split(sources[1])) }
+
+func between(a, b []Piece) (changed [2][]Piece) {
 	for len(a) > 0 && len(b) > 0 && a[0].code == b[0].code {
 		a, b = a[1:], b[1:]
 	}
@@ -70,23 +65,6 @@ func Between(sources [2]string) (changed [2][]Piece) {
 	return [2][]Piece{append(changed[0], a...), append(changed[1], b...)}
 }
 
-// Instrument returns the source with the same lines. When the i-th of pieces first runs, it sends ECHO with prefix and the number first+i.
-func Instrument(source string, pieces []Piece, prefix string, first int) string {
-	if len(pieces) == 0 || pieces[0].probe == "" {
-		return source
-	}
-	var out strings.Builder
-	copied := len(shebang(source))
-	fmt.Fprintf(&out, "%slocal __ran do local seen = {} function __ran(n) if not seen[n] then seen[n] = true "+
-		"redis.call('ECHO', %q .. n) end return true end end ", source[:copied], prefix)
-	for i, p := range pieces {
-		out.WriteString(source[copied:p.offset])
-		fmt.Fprintf(&out, p.probe, first+i)
-		copied = p.offset
-	}
-	return out.String() + source[copied:]
-}
-
 func shebang(source string) string {
 	if !strings.HasPrefix(source, "#") {
 		return ""
@@ -96,8 +74,10 @@ func shebang(source string) string {
 
 // splitter collects the pieces of a source.
 type splitter struct {
-	pieces []Piece
-	starts map[syntax.Node]Piece // the nodes below the current one that begin a piece
+	pieces   []Piece
+	starts   map[syntax.Node]Piece // the nodes below the current one that begin a piece
+	main     *syntax.Function
+	exported *syntax.Variable // the argument of redis.export, or nil
 }
 
 func split(source string) []Piece {
@@ -105,22 +85,31 @@ func split(source string) []Piece {
 	if err != nil {
 		return []Piece{{Line: 1, code: source}}
 	}
-	s := &splitter{starts: map[syntax.Node]Piece{}}
-	s.block(tree.Main.Body, Piece{}, strings.TrimSpace(shebang(source)))
+	s := &splitter{starts: map[syntax.Node]Piece{}, main: tree.Main}
+	if line := strings.TrimSpace(shebang(source)); line != "" && len(tree.Main.Body) > 0 {
+		s.pieces = append(s.pieces, Piece{Offset: tree.Main.Body[0].Pos(), code: line})
+	}
+	for _, statement := range tree.Main.Body {
+		if name, ok := argumentOf(statement, "export").(*syntax.Name); ok {
+			s.exported = name.Var
+		}
+	}
+	s.block(tree.Main.Body, Piece{}, "")
 	for _, statement := range tree.Main.Body {
 		from := len(s.pieces)
 		s.add(statement)
 		if d, ok := statement.(*syntax.Declaration); ok && len(d.Values) == 1 {
 			if _, ok := d.Values[0].(*syntax.Function); ok {
 				share(s.pieces[from:])
+				feedsCalls(s.pieces[from:], d.Vars[0])
 			}
 		}
 	}
-	slices.SortStableFunc(s.pieces, func(a, b Piece) int { return cmp.Compare(a.offset, b.offset) })
+	slices.SortStableFunc(s.pieces, func(a, b Piece) int { return cmp.Compare(a.Offset, b.Offset) })
 	line, counted := 1, 0
 	for i, p := range s.pieces {
-		line, counted = line+strings.Count(source[counted:p.offset], "\n"), p.offset
-		s.pieces[i].Line = line
+		line, counted = line+strings.Count(source[counted:p.Offset], "\n"), p.Offset
+		s.pieces[i].Line, s.pieces[i].index = line, i
 	}
 	return s.pieces
 }
@@ -139,7 +128,7 @@ func share(function []Piece) {
 // path. The first one stands for what takes effect when the block begins, such as a function's parameters.
 func (s *splitter) block(body []syntax.Stat, in Piece, opening string) {
 	for _, statement := range body {
-		s.starts[statement] = Piece{InFunction: in.InFunction, probe: beforeStatement, code: in.code + "\x00" + opening}
+		s.starts[statement] = Piece{Offset: statement.Pos(), InFunction: in.InFunction, code: in.code + "\x00" + opening}
 		opening = ""
 	}
 }
@@ -150,9 +139,14 @@ func (s *splitter) add(root syntax.Node) {
 	path, _, _ := strings.Cut(p.code, "\x00")
 	code := []any{p.code}
 	inner := func(label any) Piece { return Piece{InFunction: p.InFunction, code: fmt.Sprint(path, "/", label)} }
-	operand := func(e syntax.Expr, probe string) {
-		s.starts[e] = Piece{InFunction: p.InFunction, probe: probe, code: path + "\x00"}
+	operand := func(e syntax.Expr) {
+		s.starts[e] = Piece{Offset: e.Pos(), InFunction: p.InFunction, code: path + "\x00", sets: p.sets}
 	}
+	if !p.InFunction {
+		p.sets = slices.Concat(p.sets, s.setBy(root))
+		s.splitFields(root, path)
+	}
+	var previous syntax.Node
 	syntax.Walk(root, func(n syntax.Node) bool {
 		if _, ok := s.starts[n]; ok && n != root {
 			s.add(n)
@@ -165,23 +159,24 @@ func (s *splitter) add(root syntax.Node) {
 			s.block(n.Body, inner("do"), "")
 		case *syntax.Loop:
 			if s.block(n.Body, inner(n.Word), ""); n.Word == "repeat" {
-				operand(n.Cond, beforeAnd)
+				operand(n.Cond)
 			}
 		case *syntax.If:
 			for i, b := range n.Branches {
 				if s.block(b.Body, inner(i), ""); i > 0 && b.Cond != nil {
-					operand(b.Cond, beforeAnd)
+					operand(b.Cond)
 				}
 			}
 		case *syntax.Binary:
-			if probe := map[string]string{"and": beforeAnd, "or": beforeOr}[n.Op]; probe != "" {
-				operand(n.Y, probe)
+			if n.Op == "and" || n.Op == "or" {
+				operand(n.Y)
 			}
 		}
+		p.reads, previous = append(p.reads, s.readBy(n, previous, !p.InFunction)...), n
 		code = append(code, fmt.Sprintf("%T", n), attributes(n))
 		return true
 	})
-	p.offset, p.code = root.Pos(), fmt.Sprintln(code...)
+	p.code = fmt.Sprintln(code...)
 	s.pieces = append(s.pieces, p)
 }
 

@@ -2,16 +2,17 @@ package changes
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/scripting/lua"
 )
 
 // marked shows each changed piece of a version as a ^ where it begins.
 func marked(source string, pieces []Piece) string {
-	for i := len(pieces) - 1; i >= 0; i-- {
-		source = source[:pieces[i].offset] + "^" + source[pieces[i].offset:]
+	for _, p := range slices.Backward(pieces) {
+		source = source[:p.Offset] + "^" + source[p.Offset:]
 	}
 	return source
 }
@@ -39,10 +40,6 @@ func TestBetween(t *testing.T) {
 			if got := marked(sources[side], pieces); got != want[side] {
 				t.Errorf("changes = %q, want %q", got, want[side])
 			}
-			text := Instrument(sources[side], pieces, "p", 0)
-			if _, err := syntax.Parse(text, ""); err != nil && text != "f(" || strings.Count(text, "\n") != strings.Count(sources[side], "\n") {
-				t.Errorf("instrumented source %q: %v", text, err)
-			}
 		}
 	}
 }
@@ -53,5 +50,74 @@ func TestOnlyFunctionsAreShared(t *testing.T) {
 	b := Between([2]string{fmt.Sprintf(source, "g()\n", 1), fmt.Sprintf(source, "g()\n", 2)})[1]
 	if a[0].Shared == "" || a[0].Shared != b[0].Shared || a[1].Shared != "" || b[1].Line != 3 {
 		t.Errorf("pieces = %+v and %+v", a, b)
+	}
+}
+
+// Each case is the new version, in which the old one has 1 for 2.
+func TestLibraries(t *testing.T) {
+	for _, want := range []string{
+		"local A, f = 2, function() end local function g() ^h(A) i() return x or ^A end",
+		"local A = 2 local B = A * 60 local C = 3 r(function() ^h(B) h(C) end)",
+		"local A = x or 2 r(function() ^h(A) end)",
+		"local T = {a = 2, b = 3} r(function() ^h(T.a) h(T.b) ^h(T) ^h(T[k]) end)",
+		"local T = {2, b = 3} r(function() ^h(T.b) end)",
+		"local T = {} r(function() ^h(T.a.x) h(T.b) ^h(T) end) T.a.x = 2",
+		"local T = {} table.insert(T, 2) r(function() ^h(T[3]) end)",
+		"local T = {} for i = 0, 2 do T[i] = i end r(function() ^h(T[3]) end)",
+		"local function m(n) ^return n * 2 end local A = m(3) r(function() ^h(A) m(4) end)",
+		"r('name', 2, function() h() end)",
+	} {
+		source := strings.ReplaceAll(want, "^", "")
+		pieces, changed := new(Libraries).Between("l", [2]string{strings.Replace(source, "2", "1", 1), source})
+		if got := marked(source, pieces[1]); got != want || !changed || len(pieces[0]) != len(pieces[1]) {
+			t.Errorf("changes = %q and %d old ones, want %q", got, len(pieces[0]), want)
+		}
+	}
+	const reader = " r(function() h(A, B) end)"
+	if pieces, _ := new(Libraries).Between("l", [2]string{"local A = 1 local B = 2" + reader, "local B = 2 local A = 1" + reader}); pieces[1] != nil {
+		t.Errorf("moving a declaration affects %+v", pieces[1])
+	}
+}
+
+func TestChangedExports(t *testing.T) {
+	const want = "local A = redis.require('a') local B = A.delay * 60 " +
+		"r(function() ^h(A.delay) h(A.other) ^h(B) ^h(redis.require('a').delay) h(redis.require('b').delay) end)"
+	for _, old := range []string{"redis.export{delay = 1, other = 3}", "local M = {other = 3} M.delay = 1 redis.export(M)",
+		"local D = 1 local M = {delay = D, other = 3} redis.export(M)", "redis.export{other = 3, --[[1]] }"} {
+		var l Libraries
+		l.Between("a", [2]string{old, strings.NewReplacer("--[[1]]", "delay = 2", "1", "2").Replace(old)})
+		source := strings.ReplaceAll(want, "^", "")
+		if pieces, changed := l.Between("user", [2]string{source, source}); marked(source, pieces[1]) != want || !changed {
+			t.Errorf("after a change of %q: %q, want %q", old, marked(source, pieces[1]), want)
+		}
+	}
+}
+
+// The VM reports the offset of a piece exactly if it has run. Those with ^ do not.
+func TestPiecesHaveProbes(t *testing.T) {
+	const want = `local a, T = true, {k = 1}
+		local function f(x) return x end
+		local function never() ^do end ^return 1 end
+		if not a then ^local z elseif a or ^(f(1)) then f(a and -1, a or ^0, {a and T.k}) elseif ^true then ^f() end
+		while true do if a or ^T then break end ^f() end
+		for i = 1, 2 do if i == 5 then ^f() end break end
+		repeat local x until a and true
+		repeat break until ^a
+		function T.m() ^return end
+		return not a and ^f() or nil`
+	source := strings.ReplaceAll(want, "^", "")
+	s := lua.New()
+	p, err := s.LoadProbed(source, "@x", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.MarkProbes()
+	if e := s.Run(p, nil); e != nil {
+		t.Fatal(e)
+	}
+	reached := p.AppendReached(nil)
+	missed := slices.DeleteFunc(split(source), func(p Piece) bool { return slices.Contains(reached, p.Offset) })
+	if got := marked(source, missed); got != want {
+		t.Errorf("pieces that have not run:\n%s\nwant\n%s", got, want)
 	}
 }
