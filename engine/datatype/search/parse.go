@@ -188,15 +188,16 @@ func (p *parser) unary() *node {
 }
 
 // operandOf reads what -, ~ or a field's colon applies to. In dialect 1 that is more than the next clause, and differs between
-// them, as in RediSearch (TestPrecedence).
+// them, as in RediSearch. Unlike there, - and ~ never swallow a later field clause or group, which may be the filter that keeps
+// tenants apart (TestPrecedence).
 func (p *parser) operandOf(operator byte) *node {
 	switch {
-	case p.dialect > 1:
+	case p.dialect > 1, operator != ':' && (p.next() == '@' || p.next() == '('):
 		return p.unary()
 	case operator == '-':
-		return p.unions(`-~"`)
+		return p.unions(`@(-~"`)
 	case operator == '~':
-		return p.unions("~")
+		return p.unions("@(~")
 	}
 	return p.union(p.unary)
 }

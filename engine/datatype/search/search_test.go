@@ -239,7 +239,7 @@ func TestMemory(t *testing.T) {
 
 	yields := 0
 	w.ks.OnRest = func() { yields++ }
-	w.play("FT.SEARCH i 'red @n:[0 inf] @t:{all} (-size1) @t:{t7}' LIMIT 0 1 NOCONTENT -> [10 k:70]")
+	w.play("FT.SEARCH i 'red @n:[0 inf] @t:{all} -size1 @t:{t7}' LIMIT 0 1 NOCONTENT -> [10 k:70]")
 	selective := yields
 	w.play("FT.SEARCH i red NOCONTENT LIMIT 0 20000")
 	if selective > 2 || yields < 100 {
