@@ -188,14 +188,16 @@ func TestMistakesStayErrors(t *testing.T) {
 
 func TestFirstLinesAgree(t *testing.T) {
 	a := newAgreement(t)
-	scripts := []string{"#!/usr/bin/env lua", "#!/usr/bin/lua", "#! lua", "# a note", "#", "#!", "#lua", " #!lua", "\n#!lua", "#!LUA", "#!lua5.1",
+	scripts := []string{"#!/usr/bin/env lua", "#!/usr/bin/lua", "#! lua", "# a note", "#", "#!", "#lua", " #!lua", "\n#!lua", "#!LUA",
+		"#!lua5.1",
 		"#!luajit", "#!js", "#!lua", "#!lua ", "#!lua\r", "#!lua\x00", "\ufeff#!lua", "\ufeff#!lua5", "\ufeff", "#!lua\tflags=no-writes\r",
 		"#!lua flags=", "#!lua flags", "#!lua flags=,", "#!lua flags=no-writes,", "#!lua flags=no-writes, allow-oom", "#!lua flags=No-Writes",
 		"#!lua FLAGS=no-writes", "#!lua flags=no-writes flags=allow-oom", `#!lua flags="no-writes"`, `#!lua "flags=no\x2dwrites"`,
 		`#!lua flags="no-writes`, "#!lua 'flags=no-writes'x", "#!lua\u00a0flags=no-writes", "#!lua flags=run-as-owner", "#!lua flags=check-keys",
 		"#!lua -- a note", "#!lua max-runtime=5000", "#!lua max-runtime=0", "#!lua max-memory=1mb", "#!lua function=f", "#!lua name="}
 	libraries := []string{"#!lua name=a", "#!LUA NAME=a", "#!lua name='a'\r", "\ufeff#!lua name=a", "#! lua name=a", "#!js name=a",
-		"#!/usr/bin/env lua name=a", "#!lua name=a-b", "#!lua name=a name=b", "#!lua name=a flags=no-writes", "#!lua name='a", "#!lua name=a -- x",
+		"#!/usr/bin/env lua name=a", "#!lua name=a-b", "#!lua name=a name=b", "#!lua name=a flags=no-writes", "#!lua name='a",
+		"#!lua name=a -- x",
 		"#!lua name = a", "#!lua", "# name=a", "#!lua name=é"}
 	agree := func(source string, load ...string) {
 		path := a.write("first", source)
@@ -249,8 +251,10 @@ func (g luaGenerator) condition(depth int) string {
 	if g.atTop {
 		return g.function() + g.pick("", " ~= nil", " == nil")
 	}
-	return strings.ReplaceAll(g.pick("F", "F", "F ~= nil", "nil == F", "type(F) == 'function'", "type(F) ~= 'nil'", "pcall(function() return F end)",
-		"rawget(_G, 'utf8')", "rawget(_G, 'bit')", "rawget(table, 'move')", "_VERSION == 'Lua 5.1'", "_VERSION == 'Lua 5.4'"), "F", g.function())
+	return strings.ReplaceAll(g.pick("F", "F", "F ~= nil", "nil == F", "type(F) == 'function'", "type(F) ~= 'nil'",
+		"pcall(function() return F end)",
+		"rawget(_G, 'utf8')", "rawget(_G, 'bit')", "rawget(table, 'move')", "_VERSION == 'Lua 5.1'",
+		"_VERSION == 'Lua 5.4'"), "F", g.function())
 }
 
 func (g luaGenerator) block(depth int) (code string) {
@@ -266,7 +270,8 @@ func (g luaGenerator) statement(depth int) string {
 	case depth > 0 && n < 5:
 		x, y := g.block(depth-1), g.block(depth-1)
 		return g.pick("if "+cond+" then "+x+"end", "if "+cond+" then "+x+"else "+y+"end", "do "+x+"end",
-			"if "+f+" then "+f+"('1') elseif "+cond+" then "+x+"end", "local has = "+cond+" if has then "+x+"end", "if "+cond+" then "+x+"return end",
+			"if "+f+" then "+f+"('1') elseif "+cond+" then "+x+"end", "local has = "+cond+" if has then "+x+"end",
+			"if "+cond+" then "+x+"return end",
 			"local function inner() "+g.pick(x, "repeat "+x+"until true ", "while "+cond+" do "+x+"break end ")+"end inner()")
 	case n == 5 && g.atTop:
 		return g.pick(fmt.Sprintf("local c = {} redis.register_cron{name = 'c%d', callback = function() end, schedule = %s, every = %s, %s}",
@@ -283,7 +288,8 @@ func (g luaGenerator) statement(depth int) string {
 			"local _ = 1 + math."+g.pick("huge", "hug"), "redis.date.format(0, '%Y', '"+g.pick("UTC", "Mars")+"')")
 	}
 	return g.pick(f+"('1')", "local _ = {"+f+"}", "local f = "+f+" or "+other+" f('1')", "local _ = "+f+" and "+f+"('1')",
-		"local f = "+f+" if f then f('1') end", "local f = ("+cond+") and "+f+" or "+other+" f('1')", "if not "+f+" then return end "+f+"('1')")
+		"local f = "+f+" if f then f('1') end", "local f = ("+cond+") and "+f+" or "+other+" f('1')",
+		"if not "+f+" then return end "+f+"('1')")
 }
 
 // nearLimit returns code that is on either side of one of the compiler's rules.
@@ -304,9 +310,11 @@ func (g luaGenerator) nearLimit() string {
 		"local function f(...) end f("+list("", 244+n, ", ")+")", nested("do ", "", "end ", 193+n), "local _ = "+nested("(", "1", ")", 192+n),
 		"local _ = "+nested("{", "", "}", 192+n), "local _ = "+list("", 192+n, " .. "),
 		g.pick("break", "while true do break end", "while true do break local x end", "for i = 1, 2 do local function f() break end end",
-			"local _ = ...", "local function f() return ... end", "goto x ::x::", "return return", ";", "local f = type\n(1)", "local x <const> = 1"),
+			"local _ = ...", "local function f() return ... end", "goto x ::x::", "return return", ";", "local f = type\n(1)",
+			"local x <const> = 1"),
 		"local _ = '"+g.pick(`\255`, `\256`, `\x41`, `\z`, `\u{41}`, `\q`, "\\\n", "\n", "\\\r\n", "\x00", "\xff", `\`)+"'",
-		"local _ = "+g.pick("0x", "0xff", "0x1p4", "1e", "1e999", "1..2", ".5", "5.", "1_000", "0b1", "1LL", "1 // 2", "1 != 2", "1 & 2", "[[ [[ ]]",
+		"local _ = "+g.pick("0x", "0xff", "0x1p4", "1e", "1e999", "1..2", ".5", "5.", "1_000", "0b1", "1LL", "1 // 2", "1 != 2",
+			"1 & 2", "[[ [[ ]]",
 			"[==[ ]] ]==]", "[=[", "1 --[[", "é"))
 }
 

@@ -75,6 +75,7 @@ func plantedChanges() []plantedChange {
 		{"timer", "'reminded', 1", "'reminded', 2", 2, `timer remind: the value of "reminded"`},
 		{"timer", "redis.call('INCRBY', 'reminded', 1)", "error('no')", 2, "the last failure of remind differs"},
 		{"timer", "refund = 50", "refund = 5", 1, "timer: changed code never ran at line 28"},
+		{"timer", "('refund', ", "('repay', ", 1, "timer: changed code never ran at line 28"},
 		{"timer", "3600000", "3600000 + 0", 0, ""},
 		{"timer", "'reminded', 1", "'reminded', 1 + 0", 0, "ran early"},
 		{"timer", "unused = 1", "unused = 2", 0, ""},
@@ -197,7 +198,8 @@ func TestVerifyAgainstPeers(t *testing.T) {
 			}
 			for i := 0; i < 60 && peer == redistest.Redis88; i++ {
 				commands = append(commands, quoted("XADD x IDMP p %d * a 1", i/2), quoted("XADD y MAXLEN ~ 9 IDMPAUTO p * a %d", i/2),
-					quoted("XADD x * b 2"), quoted("XADD none NOMKSTREAM IDMP p 1 * a 1"), eval("return redis.call('XADD', 'z', 'idmp', 'p', '~', '*', 1, 2)"), "")
+					quoted("XADD x * b 2"), quoted("XADD none NOMKSTREAM IDMP p 1 * a 1"),
+					eval("return redis.call('XADD', 'z', 'idmp', 'p', '~', '*', 1, 2)"), "")
 			}
 			writeLog(t, dir, commands...)
 			evaldIn(t, dir, 0, verify...)

@@ -27,6 +27,7 @@ type Piece struct {
 
 	code        string // equal for pieces that differ only in layout and comments
 	reads, sets []use  // see library.go
+	entry       bool   // it is the first statement of a function
 	index       int    // among the pieces of its source
 }
 
@@ -128,14 +129,14 @@ func share(function []Piece) {
 // path. The first one stands for what takes effect when the block begins, such as a function's parameters.
 func (s *splitter) block(body []syntax.Stat, in Piece, opening string) {
 	for _, statement := range body {
-		s.starts[statement] = Piece{Offset: statement.Pos(), InFunction: in.InFunction, code: in.code + "\x00" + opening}
+		s.starts[statement] = Piece{Offset: statement.Pos(), InFunction: in.InFunction, entry: opening != "", code: in.code + "\x00" + opening}
 		opening = ""
 	}
 }
 
 // add appends the piece that begins at a node, and those within it.
 func (s *splitter) add(root syntax.Node) {
-	p := s.starts[root]
+	p, from := s.starts[root], len(s.pieces)
 	path, _, _ := strings.Cut(p.code, "\x00")
 	code := []any{p.code}
 	inner := func(label any) Piece { return Piece{InFunction: p.InFunction, code: fmt.Sprint(path, "/", label)} }
@@ -145,6 +146,7 @@ func (s *splitter) add(root syntax.Node) {
 	if !p.InFunction {
 		p.sets = slices.Concat(p.sets, s.setBy(root))
 		s.splitFields(root, path)
+		from = len(s.pieces)
 	}
 	var previous syntax.Node
 	syntax.Walk(root, func(n syntax.Node) bool {
@@ -176,7 +178,9 @@ func (s *splitter) add(root syntax.Node) {
 		code = append(code, fmt.Sprintf("%T", n), attributes(n))
 		return true
 	})
-	p.code = fmt.Sprintln(code...)
+	if p.code = fmt.Sprintln(code...); !p.InFunction {
+		linkCallbacks(&p, root, s.pieces[from:])
+	}
 	s.pieces = append(s.pieces, p)
 }
 

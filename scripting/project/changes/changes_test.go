@@ -65,7 +65,10 @@ func TestLibraries(t *testing.T) {
 		"local T = {} table.insert(T, 2) r(function() ^h(T[3]) end)",
 		"local T = {} for i = 0, 2 do T[i] = i end r(function() ^h(T[3]) end)",
 		"local function m(n) ^return n * 2 end local A = m(3) r(function() ^h(A) m(4) end)",
-		"r('name', 2, function() h() end)",
+		"r('name', 2, function() ^h() i() end) r('other', function() h() end)",
+		"local function f() ^h() end local function g() h() end r('name', f, 2) r('other', g)",
+		"local M = {f = function() ^h() end, g = function() h() end} function M.i() ^h() end r(2, M.f, M.i)",
+		"local function make(n) ^return function() ^h(n) end end r('name', make(2))",
 	} {
 		source := strings.ReplaceAll(want, "^", "")
 		pieces, changed := new(Libraries).Between("l", [2]string{strings.Replace(source, "2", "1", 1), source})
@@ -74,7 +77,8 @@ func TestLibraries(t *testing.T) {
 		}
 	}
 	const reader = " r(function() h(A, B) end)"
-	if pieces, _ := new(Libraries).Between("l", [2]string{"local A = 1 local B = 2" + reader, "local B = 2 local A = 1" + reader}); pieces[1] != nil {
+	pieces, _ := new(Libraries).Between("l", [2]string{"local A = 1 local B = 2" + reader, "local B = 2 local A = 1" + reader})
+	if pieces[1] != nil {
 		t.Errorf("moving a declaration affects %+v", pieces[1])
 	}
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 
-// A holder is a top-level variable, or else the exports of a library. The zero value stands for those of the source itself.
+// A holder is a top-level variable, a top-level call, or the exports of a library. The zero value stands for those of the source itself.
 type holder struct {
 	variable *syntax.Variable
+	call     syntax.Node
 	library  string
 }
 
@@ -24,8 +25,9 @@ type use struct {
 
 const (
 	whole     = ""
-	someField = "."  // a reader of the whole table depends on it
-	result    = "()" // of a call of the function while the library loads
+	someField = "."          // a reader of the whole table depends on it
+	result    = "()"         // of a call of the function while the library loads
+	callable  = " is called" // after one of the others: it is read by the first statement of each function that is stored there
 )
 
 // Libraries compares the versions of function libraries. The zero value is ready to use.
@@ -177,6 +179,25 @@ func (s *splitter) splitFields(statement syntax.Node, path string) {
 		}
 		return field != whole
 	})
+}
+
+// linkCallbacks makes a top-level call, such as a registration, affect the functions that it contains or names. inner are the pieces within
+// the top-level piece p, which begins at root.
+func linkCallbacks(p *Piece, root syntax.Node, inner []Piece) {
+	stored := p.sets
+	if _, isCall := root.(*syntax.CallStat); isCall && argumentOf(root, "export") == nil {
+		stored = []use{{holder{call: root}, whole}}
+		for _, u := range slices.Concat(stored, p.reads) {
+			p.sets = append(p.sets, use{u.holder, u.field + callable})
+		}
+	}
+	for i := range inner {
+		for _, u := range stored {
+			if inner[i].entry {
+				inner[i].reads = append(inner[i].reads, use{u.holder, u.field + callable})
+			}
+		}
+	}
 }
 
 // feedsCalls notes that the pieces of a top-level function decide its result.
