@@ -132,6 +132,10 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 			return transfer.Export{Output: output, Format: a.RDB, Scan: true}.Run(c.Context, e.transferServer(), path)
 		}
 	}
+	loads, err := recordLibraries(c.Context, e, dir) // the server may be gone at the end
+	if err != nil {
+		return nil, "", err
+	}
 	fmt.Fprintf(a.Err, "recording %s for %v\n", e.addr, o.Duration)
 	r, err := record.Capture(c.Context, o)
 	if err != nil {
@@ -152,10 +156,6 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), time.Minute) // Ctrl-C has only ended the traffic
 	defer cancel()
-	loads, err := a.recordLibraries(ctx, e, r)
-	if err != nil {
-		return nil, "", err
-	}
 	texts, err := a.recordScripts(ctx, e, r, log, before, own)
 	if err != nil {
 		return nil, "", err
@@ -165,8 +165,8 @@ func (a *App) capture(c *cli.Context, e endpoint, dir string, own *project.Proje
 }
 
 // recordLibraries writes the function libraries, and returns the commands that load them.
-func (a *App) recordLibraries(ctx context.Context, e endpoint, r *record.Recording) (loads [][]string, _ error) {
-	dir := filepath.Join(r.Dir, record.ScriptsDir)
+func recordLibraries(ctx context.Context, e endpoint, recording string) (loads [][]string, _ error) {
+	dir := filepath.Join(recording, record.ScriptsDir)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}

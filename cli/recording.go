@@ -78,13 +78,22 @@ func (a *App) openRecording(c *cli.Context) (_ *recording, err error) {
 		r.file.Close()
 		return nil, err
 	}
-	if r.Code = verify.NewCode(r.Contents, dirs, manifest.Scripts); manifest.Format != 0 && !manifest.Exact {
+	var stored []string
+	if snapshot := cmp.Or(c.String("rdb"), r.snapshot); isRegular(snapshot) && a.RDB.ReadCode != nil {
+		stored = a.RDB.LibrariesIn(snapshot)
+	}
+	if r.Code = verify.NewCode(r.Contents, stored, dirs, manifest.Scripts); manifest.Format != 0 && !manifest.Exact {
 		r.Notes = append(r.Notes, manifest.Seam)
 	}
 	for _, what := range manifest.Lacks {
 		r.Notes = append(r.Notes, "the recording lacks "+what)
 	}
 	return r, nil
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // openTwice returns a file that can be read again, with its present size. A pipe is copied to one.

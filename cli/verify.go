@@ -136,6 +136,9 @@ func (a *App) prepareSides(c *cli.Context, s *verifySides, r *recording, output 
 	}
 	var loaded [2][]string
 	for side, e := range s.endpoints {
+		if err := s.HoldJobs(side); err != nil {
+			return err
+		}
 		loaded[side] = remote.LoadedSources(func(args ...string) (resp.Value, error) { return e.do(c.Context, args...) })
 	}
 	if s.Commands = r.commands; a.InspectModules != nil {

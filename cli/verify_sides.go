@@ -193,7 +193,11 @@ func (s *verifySides) cleanUp(ctx context.Context, a *App, side int) error {
 	if err != nil {
 		return err
 	}
-	switch err = s.Servers[side].Restore(conn, !s.KeepData); {
+	paused, err := s.Servers[side].Restore(conn, !s.KeepData)
+	for _, name := range paused {
+		fmt.Fprintf(a.Err, "warning: the cron job %s stays paused, so that %s stays empty: TRIGGER RESUME %[1]s starts it\n", name, e.addr)
+	}
+	switch {
 	case s.KeepData:
 		return err
 	case e.keys != nil:

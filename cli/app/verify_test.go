@@ -74,8 +74,9 @@ func plantedChanges() []plantedChange {
 		{"timer", "'ticks', e.args[1]", "'ticks', e.key", 2, "timer tick: the list of published messages differs"},
 		{"timer", "'reminded', 1", "'reminded', 2", 2, `timer remind: the value of "reminded"`},
 		{"timer", "redis.call('INCRBY', 'reminded', 1)", "error('no')", 2, "the last failure of remind differs"},
-		{"timer", "refund = 50", "refund = 5", 1, "timer: changed code never ran at line 28"},
-		{"timer", "('refund', ", "('repay', ", 1, "timer: changed code never ran at line 28"},
+		{"timer", "refund = 50", "refund = 5", 1, "timer: changed code never ran at line 30"},
+		{"timer", "('refund', ", "('repay', ", 2, "the registration of refund differs"},
+		{"timer", "e.key, 1) < 3", "e.key, 1) < 2", 2, "the timer remind"},
 		{"timer", "3600000", "3600000 + 0", 0, ""},
 		{"timer", "'reminded', 1", "'reminded', 1 + 0", 0, "ran early"},
 		{"timer", "unused = 1", "unused = 2", 0, ""},
@@ -107,6 +108,8 @@ func plantedChanges() []plantedChange {
 		{"owner", "{'no-writes'}", "{}", 2, "the registration of pay differs"},
 		{"owner", "stock:<item> (string)\n-- @arg amount (count)\n-- @arg item", "stock:<sku> (string)\n-- @arg n (count)\n-- @arg sku", 0, ""},
 		{"module", "+ 120", "+ 1200", 2, "FCALL take: the reply differs"},
+		{"module", "LEASE.ADD key'", "LEASE.ADD key [NOW]'", 2, "the registration of LEASE.ADD differs"},
+		{"module", "LEASE.ADD key',", "LEASE.ADD key', flags = {'allow-oom'},", 2, "the registration of LEASE.ADD differs"},
 		{"module", "'over'", "'gone'", 2, "gone"},
 		{"module", "'over'", "'over' .. ''", 0, ""},
 	}
@@ -215,4 +218,36 @@ func TestVerifyAgainstPeers(t *testing.T) {
 			wantText(t, evaldIn(t, dir, 1, verify...), "s: changed code never ran at old line 1")
 		})
 	}
+}
+
+func TestVerifyLeavesNewCronJobsPaused(t *testing.T) {
+	dir, addr := t.TempDir(), proctest.FreeAddr(t)
+	startProgram(t, dir, "serve", "--addr", addr, "--in-memory").until("Ready to accept")
+	const library = "#!lua name=%s\nredis.register_cron{name = '%[1]s', schedule = '@yearly', callback = function() end}"
+	admin := proctest.Dial(t, addr)
+	admin.Do("FUNCTION", "LOAD", fmt.Sprintf(library, "theirs"))
+	writeScript(t, filepath.Join(dir, "new/lib.lua"), fmt.Sprintf(library, "ours"))
+	writeLog(t, dir, quoted("SET k v"))
+	wantText(t, evaldIn(t, dir, 0, "verify", "--monitor", "log", "--dir", "new", "--addr", addr), "the cron job ours stays paused")
+	wantText(t, admin.Do("TRIGGER LIST ours").String(), "paused")
+	wantText(t, admin.Do("TRIGGER LIST theirs").String(), "active")
+}
+
+// A log need not have the libraries. The first side then runs those of the snapshot, and never silently the new ones.
+func TestVerifyTakesLibrariesFromTheSnapshot(t *testing.T) {
+	dir, addr := t.TempDir(), proctest.FreeAddr(t)
+	startProgram(t, dir, "serve", "--addr", addr, "--in-memory").until("Ready to accept")
+	writeLog(t, dir, shopTraffic(0, "bob")...)
+	writeVersions(t, dir, "owner", "keys[1], args[1])", "keys[1], args[1] * 2)")
+	source, _ := os.ReadFile(filepath.Join(dir, "old/lib.lua"))
+	proctest.Dial(t, addr).Do("FUNCTION", "LOAD", string(source))
+	evaldIn(t, dir, 0, "export", "--addr", addr, "--rdb", "dump.rdb", "--scan")
+	verify := func(status int, args ...string) string {
+		return evaldIn(t, dir, status, append([]string{"verify", "--monitor", "log"}, args...)...)
+	}
+	wantText(t, verify(2, "--rdb", "dump.rdb", "--dir", "new"), "FCALL take: the reply differs")
+	verify(0, "--rdb", "dump.rdb", "--dir", "old")
+	writeScript(t, filepath.Join(dir, "scripts/unused.lua"), "return 1")
+	wantText(t, verify(0, "--rdb", "dump.rdb", "--dir", "scripts"), "0 of 37 calls")
+	wantText(t, verify(1, "--dir", "new"), "the recording lacks the library owner")
 }

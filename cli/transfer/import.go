@@ -59,6 +59,23 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 	return errInterrupted
 }
 
+// LibrariesIn returns the function libraries of an RDB file, which precede its keys. It leaves errors to the import.
+func (format RDBFormat) LibrariesIn(path string) (sources []string) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	for r := format.Read(compressed.NewReader(file)); ; {
+		e, err := r.Next()
+		if err != nil || !e.Function {
+			return sources
+		}
+		list, _ := format.ReadCode(e.Payload)
+		sources = append(sources, list...)
+	}
+}
+
 // check reads the file to its end and decodes the values that are to be imported.
 func (f *rdbFile) check(ctx context.Context, k *keyCheck) (keys, libraries int, err error) {
 	err = f.each(ctx, "check, MB", func(e RDBEntry) error {

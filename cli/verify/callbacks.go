@@ -26,9 +26,9 @@ const maxLooks = 20
 // callbacks is what the Verifier knows of the libraries' registrations.
 type callbacks struct {
 	libraries  map[string]bool // those under test
+	edited     bool            // one of them has two versions
 	redeployed bool            // the registrations must be read again
 	registered bool            // a side has some
-	early      bool            // runWaiting has run
 	patience   time.Duration   // for callbacks that keep each other running
 	stepBegan  time.Time
 	reported   map[string]bool // of the LibraryDifferences

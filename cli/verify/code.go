@@ -22,13 +22,16 @@ type Code struct {
 	expected  []Versions
 	libraries []Versions        // in the order in which they load
 	positions map[string]int    // in libraries, by name
-	recorded  []string          // the libraries of the log
+	recorded  []string          // the libraries of the log, and then the others of the snapshot
+	stored    []string          // the latter
 	first     map[string]string // of those, by name
+	assumed   []string          // the libraries that the first side runs from --dir, because it has no version of them
 	gaps      []string
 }
 
-// NewCode names the scripts of a log. A directory may be nil. names has those that a recording gave them, by SHA1.
-func NewCode(log *monitorlog.Contents, dirs [2]*project.Project, names map[string]string) *Code {
+// NewCode names the scripts of a log. stored has the libraries of its snapshot. A directory may be nil. names has the names that a
+// recording gave the scripts, by SHA1.
+func NewCode(log *monitorlog.Contents, stored []string, dirs [2]*project.Project, names map[string]string) *Code {
 	code := &Code{files: [2]map[string]string{{}, {}}, recorded: log.Libraries, positions: map[string]int{}, first: map[string]string{}}
 	var files []monitorlog.Script
 	for side, dir := range dirs {
@@ -64,11 +67,11 @@ func NewCode(log *monitorlog.Contents, dirs [2]*project.Project, names map[strin
 	for _, name := range slices.Sorted(maps.Keys(code.files[0])) {
 		code.expected = append(code.expected, Versions{name, [2]string{code.files[0][name], code.files[1][name]}})
 	}
-	code.findLibraries(log, dirs)
+	code.findLibraries(stored, dirs)
 	return code
 }
 
-func (code *Code) findLibraries(log *monitorlog.Contents, dirs [2]*project.Project) {
+func (code *Code) findLibraries(stored []string, dirs [2]*project.Project) {
 	for _, side := range []int{1, 0} {
 		for _, lib := range cmp.Or(dirs[side], &project.Project{}).Libraries {
 			if code.library(lib.Name) == nil {
@@ -78,16 +81,22 @@ func (code *Code) findLibraries(log *monitorlog.Contents, dirs [2]*project.Proje
 			code.library(lib.Name).Sources[side] = lib.Source
 		}
 	}
-	for _, source := range log.Libraries {
+	logged := len(code.recorded)
+	for i, source := range slices.Concat(code.recorded, stored) {
 		name := project.LibraryName(source)
+		if i >= logged && code.first[name] == "" {
+			code.stored = append(code.stored, source)
+		}
 		code.first[name] = cmp.Or(code.first[name], source)
 		if lib := code.library(name); lib != nil {
 			lib.Sources[0] = cmp.Or(lib.Sources[0], source)
 		}
 	}
+	code.recorded = slices.Concat(code.recorded, code.stored)
 	for i := 0; i < len(code.libraries) && dirs[0] == nil; i++ {
-		lib := &code.libraries[i]
-		lib.Sources[0] = cmp.Or(lib.Sources[0], lib.Sources[1])
+		if lib := &code.libraries[i]; lib.Sources[0] == "" {
+			lib.Sources[0], code.assumed = lib.Sources[1], append(code.assumed, lib.Name)
+		}
 	}
 }
 
@@ -117,6 +126,13 @@ func (code *Code) Load(v *Verifier) error {
 		}
 	}
 	v.report.Notes, v.report.OtherGaps = code.Notes, code.gaps
+	for _, source := range code.stored {
+		if code.library(project.LibraryName(source)) == nil && strings.Contains(source, "run-as-owner") { // an import gives it no owner
+			if err := v.OnBoth("FUNCTION", "LOAD", "REPLACE", source); err != nil {
+				return err
+			}
+		}
+	}
 	for _, lib := range code.libraries {
 		for side, source := range lib.Sources {
 			if source == "" {

@@ -19,26 +19,17 @@ func (v *Verifier) Finish() (*Report, error) {
 		return nil, err
 	} else if err := v.runJobsUntil(v.logTime); err != nil { // the last call may have deployed a library, or set a timer of 0 ms
 		return nil, err
-	} else if err := v.compareGuards(); err != nil {
+	} else if err := v.compareDeclarations(); err != nil {
 		return nil, err
 	} else if err := v.compareAll(); err != nil {
 		return nil, err
 	}
-	for before := ""; v.RunWaiting && v.VirtualTime && v.registered && !v.report.Differs(); { // a job may set another
-		var now string
-		for _, u := range v.report.Untested {
-			now += u.Name + strconv.Itoa(len(u.Lines))
+	if v.RunWaiting && v.VirtualTime && v.registered && v.edited && !v.report.Differs() {
+		ran, err := v.runWaiting()
+		if ran > 0 && err == nil {
+			v.report.RanEarly, err = ran, v.compareAll()
 		}
-		if now == "" || now == before {
-			break
-		}
-		if before = now; !v.early {
-			v.early = true
-			v.report.Notes = append(v.report.Notes, "changed code had not run by the end of the log, so waiting timers and cron jobs ran early")
-		}
-		if err := v.runWaiting(); err != nil {
-			return nil, err
-		} else if err := v.compareAll(); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}

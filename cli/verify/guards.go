@@ -1,14 +1,16 @@
 package verify
 
-// This file deals with what decides who may call a function: its flags, and the header of one that checks its keys. A log does not name
-// its users, so a replay cannot find a change there.
+// This file deals with what decides who may call a function or command, and how: its flags and syntax, and the header of a function that
+// checks its keys. A log has only some calls and does not name its users, so a replay can miss a change there.
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )
@@ -54,37 +56,76 @@ func (s *Server) sendAs(user string, send func()) {
 	s.send("ACL", "DELUSER", user)
 }
 
-// compareGuards compares the flags and key checks of the functions that both sides have under test.
-func (v *Verifier) compareGuards() error {
-	var guards [2]map[string]string
-	for side := 0; side < 2 && len(v.libraries) > 0; side++ {
-		list, err := v.Servers[side].Do("FUNCTION", "LIST")
+// compareDeclarations compares the functions and commands of the libraries under test. A new one is no difference.
+func (v *Verifier) compareDeclarations() error {
+	if !v.edited {
+		return nil
+	}
+	var sides [2]map[string]string
+	for side, s := range v.Servers {
+		list, err := s.Do("FUNCTION", "LIST", "ALL")
+		if list.Kind == '-' { // Redis has neither that option nor commands in Lua
+			list, err = s.Do("FUNCTION", "LIST")
+		}
 		if list.Kind == '-' {
 			v.report.OtherGaps = append(v.report.OtherGaps, "the flags of functions were not compared: "+err.Error())
 			return nil
 		} else if err != nil {
 			return err
 		}
-		guards[side] = map[string]string{}
+		sides[side] = map[string]string{}
 		for _, entry := range list.Elems {
-			library := fields(entry)
-			for _, function := range library["functions"].Elems {
-				name, flags := fields(function)["name"].Text, []string(nil)
-				for _, flag := range fields(function)["flags"].Elems {
-					flags = append(flags, flag.Text)
-				}
-				if v.libraries[library["library_name"].Text] {
-					guards[side][name] = describeGuard(flags, v.headers[side][strings.ToLower(name)])
+			if library := fields(entry); v.libraries[library["library_name"].Text] {
+				if err := v.describeLibrary(side, library, sides[side]); err != nil {
+					return err
 				}
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(guards[0])) {
-		if first, second := guards[0][name], guards[1][name]; second != "" && first != second {
+	for _, name := range slices.Sorted(maps.Keys(sides[0])) {
+		if first, second := sides[0][name], cmp.Or(sides[1][name], "none"); first != second {
 			v.report.LibraryDifferences = append(v.report.LibraryDifferences, differ("registration of "+name, first, second))
 		}
 	}
 	return nil
+}
+
+// describeLibrary takes an entry of FUNCTION LIST, and adds a text for each function and command.
+func (v *Verifier) describeLibrary(side int, library map[string]reply.Value, texts map[string]string) error {
+	for _, function := range library["functions"].Elems {
+		name, flags := fields(function)["name"].Text, []string(nil)
+		for _, flag := range fields(function)["flags"].Elems {
+			flags = append(flags, flag.Text)
+		}
+		texts[name] = describeGuard(flags, v.headers[side][strings.ToLower(name)])
+	}
+	s, commands := v.Servers[side], library["commands"].Elems
+	for _, command := range commands {
+		s.send("COMMAND", "INFO", command.Text)
+		s.send("COMMAND", "DOCS", command.Text)
+	}
+	replies, err := s.exchange()
+	for i := 0; i < len(commands) && err == nil; i++ {
+		text := v.render(replies[2*i])
+		if docs := replies[2*i+1].Elems; len(docs) == 2 {
+			text += describeArguments(fields(docs[1])["arguments"])
+		}
+		texts[strings.ToUpper(commands[i].Text)] = text
+	}
+	return err
+}
+
+// describeArguments prints the syntax that COMMAND DOCS shows, without the names of the values.
+func describeArguments(list reply.Value) (text string) {
+	for _, argument := range list.Elems {
+		f := fields(argument)
+		words := []string{f["token"].Text, f["type"].Text}
+		for _, flag := range f["flags"].Elems {
+			words = append(words, flag.Text)
+		}
+		text += " (" + strings.TrimSpace(strings.Join(words, " ")) + describeArguments(f["arguments"]) + ")"
+	}
+	return text
 }
 
 // describeGuard names arguments by their positions, so renaming one changes nothing.

@@ -18,7 +18,9 @@ const (
 	// listedPerUnit.
 	alwaysListed  = 32
 	listedPerUnit = 8
-	maxEarly      = 1000 // jobs of a registration that runWaiting runs
+	// runWaiting runs the timers of this many keys for each registration, each up to earlyRounds times.
+	maxEarly    = 1000
+	earlyRounds = 10
 )
 
 // declared are the fields of TRIGGER LIST that a library's source decides. Older servers lack the last ones.
@@ -140,8 +142,8 @@ func (s *Server) has(test func(registration) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.registrations)), test)
 }
 
-// HoldJobs pauses the timers and cron jobs of one side, if both are evald servers on real clocks. Call it as soon as that side has
-// loaded a library.
+// HoldJobs pauses the timers and cron jobs of one side, if both are evald servers on real clocks. Call it before that side loads a
+// library, and as soon as it has.
 func (o *Options) HoldJobs(side int) error {
 	s, other := o.Servers[side], o.Servers[1-side]
 	if o.VirtualTime {
@@ -162,13 +164,18 @@ func (o *Options) HoldJobs(side int) error {
 	return err
 }
 
-// releaseJobs ends the pauses of HoldJobs. A registration may be gone.
-func (s *Server) releaseJobs() error {
+// releaseJobs ends the pauses of HoldJobs. A registration may be gone. With clean, the cron jobs that the replay has brought stay paused,
+// so that the server stays empty.
+func (s *Server) releaseJobs(clean bool) (stillPaused []string, _ error) {
 	for _, name := range s.paused {
-		s.send("TRIGGER", "RESUME", name)
+		if clean && s.registrations[name].is("cron") && s.initial[name] == nil {
+			stillPaused = append(stillPaused, name)
+		} else {
+			s.send("TRIGGER", "RESUME", name)
+		}
 	}
 	_, err := s.exchange()
-	return err
+	return stillPaused, err
 }
 
 // removeJobs cancels the replay's timers, and drops its dead letters.
@@ -275,26 +282,37 @@ func (v *Verifier) runJob(id jobID) error {
 	})
 }
 
-// runWaiting runs the timers and cron jobs that are not due yet. It must follow compareJobs.
-func (v *Verifier) runWaiting() error {
-	var ids []jobID
-	counts := map[string]int{}
-	for _, id := range v.inOrder(slices.Collect(maps.Keys(v.timers))) {
-		if counts[id.name]++; counts[id.name] <= maxEarly {
-			ids = append(ids, id)
-		}
-	}
+// runWaiting runs the cron jobs and the timers that are not due yet, and then the timers that those set. It must follow compareJobs.
+func (v *Verifier) runWaiting() (ran int, _ error) {
+	var crons []jobID
 	for _, name := range slices.Sorted(maps.Keys(v.Servers[0].registrations)) {
 		if r := v.Servers[0].registrations[name]; r.is("cron") {
-			ids = append(ids, jobID{name: name, key: r["key"].Text})
+			crons = append(crons, jobID{name: name, key: r["key"].Text})
 		}
 	}
-	for _, id := range ids {
-		if err := v.runJob(id); err != nil {
-			return err
+	chosen, counts := map[jobID]bool{}, map[string]int{}
+	for range earlyRounds {
+		ids := slices.DeleteFunc(v.inOrder(slices.Collect(maps.Keys(v.timers))), func(id jobID) bool {
+			if !chosen[id] && counts[id.name] < maxEarly {
+				chosen[id] = true
+				counts[id.name]++
+			}
+			return !chosen[id]
+		})
+		if ids, crons = append(ids, crons...), nil; len(ids) == 0 {
+			break
 		}
+		for _, id := range ids {
+			if err := v.runJob(id); err != nil {
+				return ran, err
+			}
+		}
+		if err := v.compareJobs(); err != nil {
+			return ran, err
+		}
+		ran += len(ids)
 	}
-	return nil
+	return ran, nil
 }
 
 // compareJobs compares the registrations, their failures and their timers. It sets v.timers.

@@ -81,8 +81,17 @@ func (code *Code) PrepareModules(o *Options, loaded [2][]string, inspect func([]
 		}
 		if side := slices.Index(isEvald[:], false); side >= 0 {
 			m.ports = append(m.ports, &port{Inspected: in, side: 1 - side})
-		} else if lib := code.library(in.Library); lib != nil && lib.Sources[0] == lib.Sources[1] && code.first[lib.Name] == "" {
-			code.Notes = append(code.Notes, "both sides run the same module "+in.Library+": to compare it with a C module, pass --addr")
+		}
+	}
+	for _, name := range code.assumed {
+		text := "the recording lacks the library " + name + ", so both sides run the same version: pass the earlier one with --against"
+		switch {
+		case o.VirtualTime && needed[name]:
+			code.gaps = append(code.gaps, text+", or a Redis that has the C module with --addr")
+		case o.VirtualTime:
+			code.gaps = append(code.gaps, text)
+		case !m.isPort(name): // the servers are still compared
+			code.Notes = append(code.Notes, text)
 		}
 	}
 	m.types = " " + strings.Join(slices.Collect(maps.Keys(m.codecs)), " ") + " "

@@ -84,6 +84,7 @@ type Report struct {
 	KeyExamples   []*Difference `json:"key_differences,omitempty"` // of those that no call is known to have caused
 	// Differences in registrations, waiting jobs and failures of callbacks. Line and Call are those of the call before.
 	LibraryDifferences []*Difference `json:"library_differences,omitempty"`
+	RanEarly           int           `json:"jobs_run_early,omitempty"` // after the log
 
 	Tolerance   int64          `json:"ttl_tolerance_ms"`
 	NotReplayed map[string]int `json:"not_replayed,omitempty"` // lines of the log, by reason
@@ -314,6 +315,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	if text := r.Reproduced(); text != "" {
 		fmt.Fprintln(t, "reproduced:", text)
+	}
+	if r.RanEarly > 0 {
+		fmt.Fprintf(t, "waiting timers and cron jobs that ran early, after the log: %d\n", r.RanEarly)
 	}
 	if raced > 0 {
 		fmt.Fprintf(t, "not compared: %d calls that met an expiry on one side only\n", raced)

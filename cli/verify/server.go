@@ -112,8 +112,8 @@ func (s *Server) doWithTwin(args ...string) (reply.Value, error) {
 }
 
 // Restore takes back what the replay has set up: probes in code, and pauses. With clean it also removes the replay's timers and dead
-// letters. conn is a new connection, because an interrupt closes the others.
-func (s *Server) Restore(conn net.Conn, clean bool) (err error) {
+// letters. conn is a new connection, because an interrupt closes the others. It returns the cron jobs that stay paused.
+func (s *Server) Restore(conn net.Conn, clean bool) (paused []string, err error) {
 	s.conn, s.in, s.out, s.pending, s.Twin = conn, bufio.NewReader(conn), nil, 0, nil
 	if clean {
 		err = s.removeJobs()
@@ -121,7 +121,8 @@ func (s *Server) Restore(conn net.Conn, clean bool) (err error) {
 	for _, args := range s.undo {
 		err = cmp.Or(err, s.run(args...))
 	}
-	return cmp.Or(err, s.releaseJobs())
+	paused, failed := s.releaseJobs(clean)
+	return paused, cmp.Or(err, failed)
 }
 
 // fields returns the fields of a reply that is a map.

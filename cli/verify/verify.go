@@ -59,7 +59,7 @@ type Options struct {
 	VirtualTime bool
 	Delay       int64 // by how many microseconds the keys that the servers have expire later than in the log
 	KeepData    bool  // the servers must not be flushed
-	RunWaiting  bool  // with VirtualTime: after the log, waiting jobs run early if changed code is still untested
+	RunWaiting  bool  // with VirtualTime: after the log, waiting jobs run early if a library has changed
 	Progress    func(step string, done, total int)
 	Sent        func(Call) // if set, gets the calls in the order in which they take effect, and those that are skipped
 	Waits       func()     // set with Sent; is called for each blocking pop, which Sent only gets when it is served

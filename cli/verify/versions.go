@@ -81,5 +81,6 @@ func (v *Verifier) LoadLibrary(versions Versions, side int) error {
 	}
 	v.noteHeaders(side, versions.Sources[side])
 	v.libraries[versions.Name], v.redeployed = true, true
+	v.edited = v.edited || versions.Sources[0] != versions.Sources[1] && !v.isPort(versions.Name)
 	return v.HoldJobs(side)
 }

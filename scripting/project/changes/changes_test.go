@@ -68,6 +68,7 @@ func TestLibraries(t *testing.T) {
 		"r('name', 2, function() ^h() i() end) r('other', function() h() end)",
 		"local function f() ^h() end local function g() h() end r('name', f, 2) r('other', g)",
 		"local M = {f = function() ^h() end, g = function() h() end} function M.i() ^h() end r(2, M.f, M.i)",
+		"local A, B if x then B = 3 elseif y > 2 then A = 5 r('name', function() ^h() end) end r(function() ^h(A) h() end)",
 		"local function make(n) ^return function() ^h(n) end end r('name', make(2))",
 	} {
 		source := strings.ReplaceAll(want, "^", "")

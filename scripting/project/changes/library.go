@@ -127,8 +127,14 @@ func (s *splitter) setBy(statement syntax.Node) (sets []use) {
 	switch n := statement.(type) {
 	case *syntax.Declaration:
 		variables = n.Vars
+	case *syntax.Do:
+		sets = s.setIn(n.Body)
 	case *syntax.Loop:
-		variables = n.Vars
+		variables, sets = n.Vars, s.setIn(n.Body)
+	case *syntax.If:
+		for _, b := range n.Branches {
+			sets = append(sets, s.setIn(b.Body)...)
+		}
 	case *syntax.Assignment:
 		targets = n.Targets
 	case *syntax.CallStat:
@@ -151,6 +157,20 @@ func (s *splitter) setBy(statement syntax.Node) (sets []use) {
 		}
 	}
 	return sets
+}
+
+func (s *splitter) setIn(block []syntax.Stat) (sets []use) {
+	for _, statement := range block {
+		if sets = append(sets, s.setBy(statement)...); isCall(statement) {
+			sets = append(sets, use{holder{call: statement}, whole + callable})
+		}
+	}
+	return sets
+}
+
+func isCall(statement syntax.Node) bool {
+	_, ok := statement.(*syntax.CallStat)
+	return ok && argumentOf(statement, "export") == nil
 }
 
 func fieldOf(key syntax.Expr) string {
@@ -185,7 +205,11 @@ func (s *splitter) splitFields(statement syntax.Node, path string) {
 // the top-level piece p, which begins at root.
 func linkCallbacks(p *Piece, root syntax.Node, inner []Piece) {
 	stored := p.sets
-	if _, isCall := root.(*syntax.CallStat); isCall && argumentOf(root, "export") == nil {
+	switch root.(type) {
+	case *syntax.Do, *syntax.Loop, *syntax.If: // their statements have done it
+		return
+	}
+	if isCall(root) {
 		stored = []use{{holder{call: root}, whole}}
 		for _, u := range slices.Concat(stored, p.reads) {
 			p.sets = append(p.sets, use{u.holder, u.field + callable})

@@ -2,8 +2,10 @@
 local DELAY = 3600000
 local LIMITS = {refund = 50, unused = 1}
 
-local remind = redis.register_timer{name = 'remind', retries = 2, callback = function(e)
+local remind
+remind = redis.register_timer{name = 'remind', retries = 2, callback = function(e)
   redis.call('INCRBY', 'reminded', 1)
+  if redis.call('HINCRBY', 'reminders', e.key, 1) < 3 then remind.after(e.key, DELAY) end
 end}
 
 local tick
