@@ -173,6 +173,28 @@ func (ac *accounts) RevokeChannels(u *acl.User) {
 	}
 }
 
+// Permits reports for each call whether a user's rules allow it. It adds nothing to ACL LOG. Any goroutine may call it.
+func (s *Server) Permits(user string, calls [][]string) []bool {
+	allowed := make([]bool, len(calls))
+	s.Do(func() {
+		u := s.acl.Users[user]
+		for i, call := range calls {
+			var args [][]byte
+			for _, a := range call {
+				args = append(args, []byte(a))
+			}
+			if u != nil && len(args) > 0 {
+				spec, err := s.table.Resolve(args)
+				for err == nil && len(args) < max(spec.Arity, -spec.Arity) { // the search for keys relies on the arity
+					args = append(args, nil)
+				}
+				allowed[i] = err == nil && u.Check(spec, args) == nil
+			}
+		}
+	})
+	return allowed
+}
+
 // TakesAnyPassword reports whether a user has the flag nopass. Any goroutine may call it.
 func (s *Server) TakesAnyPassword(user string) (any bool) {
 	s.Do(func() {

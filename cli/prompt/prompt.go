@@ -271,7 +271,7 @@ func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 // print prints the reply of a command; args are nil if there was none.
 func (c *client) print(args []string, v reply.Value) {
 	form, after := c.form, "\n"
-	page := len(args) > 0 && !isError(v) && isText(args)
+	page := len(args) > 0 && !isError(v) && reply.IsReport(args)
 	if page {
 		form = FormRaw
 	}
@@ -289,20 +289,6 @@ func (c *client) print(args []string, v reply.Value) {
 		after = ""
 	}
 	io.WriteString(c.replies, text+after)
-}
-
-// isText reports whether the reply of a command is a page for people, which would be unreadable in quotes.
-func isText(args []string) bool {
-	name := strings.ToLower(args[0])
-	if len(args) > 1 {
-		name += " " + strings.ToLower(args[1])
-	}
-	switch name {
-	case "cluster nodes", "cluster info", "client list", "client info", "latency graph", "latency doctor",
-		"memory doctor", "memory malloc-stats", "debug htstats", "debug htstats-key", "debug client-eviction", "proxy info":
-		return true
-	}
-	return strings.EqualFold(args[0], "info") || strings.EqualFold(args[0], "lolwut")
 }
 
 // named returns the reply of a function for a person, with names. ok is false for everything else.

@@ -74,6 +74,7 @@ func (c *Console) handlers() map[string]http.HandlerFunc {
 		"POST /console/logout":   c.withCookie(c.logout),
 		"GET /console/session":   c.with(c.showSession),
 		"POST /console/run":      c.with(c.run),
+		"POST /console/may":      c.with(c.may),
 		"POST /console/check":    c.with(c.check),
 		"POST /console/header":   c.with(c.header),
 		"POST /console/breaking": c.with(c.breaking),

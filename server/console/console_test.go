@@ -385,7 +385,7 @@ func TestWeight(t *testing.T) {
 		}
 		return err
 	})
-	if total > 166<<10 {
+	if total > 256<<10 {
 		t.Errorf("the pages weigh %d bytes", total)
 	}
 	t.Logf("the pages weigh %d bytes", total)

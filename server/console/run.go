@@ -5,16 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
+	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/internal/wire/respclient"
@@ -33,17 +30,19 @@ const (
 var (
 	errNoServer   = errors.New("the server is starting")
 	errNoSession  = errors.New("log in first")
+	errNoReply    = errors.New("the server did not reply")
 	errClosed     = errors.New("the server closed the connection")
-	errTooLong    = errors.New("the replies are too large to display")
+	errTooLong    = errors.New("the commands have run, but their replies are too large to display")
 	errNoDatabase = errors.New("there is no such database, or you may not use it")
 )
 
 // conn is a connection of a session's user.
 type conn struct {
 	net.Conn
-	in    *bufio.Reader
-	db    int
-	chars []byte // appendText's buffer
+	in      *bufio.Reader
+	db      int
+	chars   []byte   // appendText's buffer
+	excerpt *excerpt // nil unless the reply that is being read is for a person
 }
 
 // connect opens a connection and logs in.
@@ -91,37 +90,51 @@ func status(err error) int {
 		return http.StatusRequestEntityTooLarge
 	case err == errNoDatabase:
 		return http.StatusBadRequest
+	case errors.Is(err, errNoReply):
+		return http.StatusBadGateway // the page says that the commands may have run
 	}
 	return http.StatusServiceUnavailable
 }
 
-// run runs commands for a page. The answer has a reply for each, in order.
-func (c *Console) run(w http.ResponseWriter, r *http.Request, s *session) {
-	var ask struct {
-		DB       int
-		Commands [][]string
-	}
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&ask); err != nil {
-		fail(w, http.StatusBadRequest, err)
-		return
-	}
-	if len(ask.Commands) > maxCommands {
-		fail(w, http.StatusBadRequest, errors.New("too many commands"))
-		return
+// batch is the body of a request with commands.
+type batch struct {
+	DB       int
+	Commands [][]string
+	Show     bool // the reply of the one command is for a person
+}
+
+// readBatch decodes a request. If that fails, it answers the request and returns false.
+func readBatch(w http.ResponseWriter, r *http.Request) (ask batch, ok bool) {
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&ask)
+	if len(ask.Commands) > maxCommands || ask.Show && len(ask.Commands) != 1 {
+		err = errors.New("too many commands")
 	}
 	for _, args := range ask.Commands {
 		for i := range args {
 			if !toBytes(&args[i]) {
-				fail(w, http.StatusBadRequest, errors.New("an argument is not a byte string"))
-				return
+				err = errors.New("an argument is not a byte string")
 			}
 		}
+	}
+	if err != nil {
+		fail(w, http.StatusBadRequest, err)
+	}
+	return ask, err == nil
+}
+
+// run runs commands for a page. The answer has a reply for each, in order.
+func (c *Console) run(w http.ResponseWriter, r *http.Request, s *session) {
+	ask, ok := readBatch(w, r)
+	if !ok {
+		return
+	}
+	for _, args := range ask.Commands {
 		if err := c.allowed.check(args, c.o.ReadOnly); err != nil {
 			fail(w, http.StatusForbidden, err)
 			return
 		}
 	}
-	answer, err := c.do(r, s, ask.DB, ask.Commands)
+	answer, err := c.send(r, s, ask)
 	if err != nil {
 		fail(w, status(err), err)
 		return
@@ -130,8 +143,25 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request, s *session) {
 	w.Write(answer)
 }
 
+// may answers, for each command, whether the console and the user's ACL rules would let it through. It runs none.
+func (c *Console) may(w http.ResponseWriter, r *http.Request, s *session) {
+	ask, ok := readBatch(w, r)
+	if !ok {
+		return
+	}
+	allowed := c.server.Load().Permits(userName(s.user), ask.Commands)
+	for i, args := range ask.Commands {
+		allowed[i] = allowed[i] && c.allowed.check(args, c.o.ReadOnly) == nil
+	}
+	answer(w, allowed)
+}
+
 // do sends the commands together, and returns their replies as a JSON array.
 func (c *Console) do(r *http.Request, s *session, db int, commands [][]string) ([]byte, error) {
+	return c.send(r, s, batch{DB: db, Commands: commands})
+}
+
+func (c *Console) send(r *http.Request, s *session, ask batch) ([]byte, error) {
 	x, err := s.take(c, r)
 	if err != nil {
 		return nil, err
@@ -139,17 +169,24 @@ func (c *Console) do(r *http.Request, s *session, db int, commands [][]string) (
 	// The server knows nothing of a logout, and a leader nothing of the password of a connection that a follower proxies.
 	stop := context.AfterFunc(s.life, func() { x.SetDeadline(time.Now().Add(endGrace)) })
 	defer stop()
-	if db != x.db {
-		answer, err := x.exchange([]string{"SELECT", strconv.Itoa(db)})
+	if ask.DB != x.db {
+		answer, err := x.exchange([]string{"SELECT", strconv.Itoa(ask.DB)})
 		if err == nil && isError(answer) {
 			s.give(x)
 			return nil, errNoDatabase
 		}
-		x.db = db // if it has failed, the next exchange does
+		x.db = ask.DB // if it has failed, the next exchange does
 	}
-	answer, err := x.exchange(commands...)
+	if ask.Show {
+		x.excerpt = &excerpt{values: shownValues, bytes: shownBytes, report: reply.IsReport(ask.Commands[0])}
+	}
+	answer, err := x.exchange(ask.Commands...)
+	x.excerpt = nil
 	if err != nil {
 		x.Close()
+		if err != errTooLong {
+			err = fmt.Errorf("%w: %v", errNoReply, err)
+		}
 		return nil, err
 	}
 	s.give(x)
@@ -177,81 +214,6 @@ func (x *conn) exchange(commands ...[]string) ([]byte, error) {
 		return nil, err
 	}
 	return answer, <-sent
-}
-
-// exact is the highest number that JavaScript has exactly.
-const exact = 1<<53 - 1
-
-// appendReplies reads n replies, and writes them as JSON at once: as values they would take twenty times their bytes.
-func (x *conn) appendReplies(out []byte, n, depth int) ([]byte, error) {
-	out = append(out, '[')
-	for i := range n {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		var err error
-		if out, err = x.appendReply(out, depth); err != nil {
-			return nil, err
-		}
-	}
-	return append(out, ']'), nil
-}
-
-// appendReply writes a reply. An error is {"error": text}. Integers too long for JavaScript are strings.
-func (x *conn) appendReply(out []byte, depth int) ([]byte, error) {
-	h, err := reply.ReadHeader(x.in, maxReply-len(out))
-	switch {
-	case err == io.EOF:
-		return nil, errClosed
-	case err == reply.ErrLongLine || depth > reply.MaxDepth:
-		return nil, errTooLong
-	case err != nil:
-		return nil, err
-	case h.Len < 0:
-		return append(out, "null"...), nil
-	}
-	text := func(b []byte) error {
-		for chunk := range slices.Chunk(b, 16<<10) {
-			out = x.appendText(out, chunk)
-			if len(out) > maxReply {
-				return errTooLong
-			}
-		}
-		return nil
-	}
-	switch h.Kind {
-	case '+':
-		out = append(out, '"')
-		err = text(h.Text)
-		return append(out, '"'), err
-	case '-':
-		out = append(out, `{"error":"`...)
-		err = text(h.Text)
-		return append(out, `"}`...), err
-	case '$':
-		out = append(out, '"')
-		err = reply.StreamBody(x.in, h.Len, text)
-		return append(out, '"'), err
-	case ':':
-		n, err := strconv.ParseInt(string(h.Text), 10, 64)
-		if n > exact || n < -exact {
-			return strconv.AppendQuote(out, string(h.Text)), err
-		}
-		return strconv.AppendInt(out, n, 10), err
-	case '*':
-		return x.appendReplies(out, h.Len, depth+1)
-	}
-	return nil, errors.New("the server's reply is not RESP2")
-}
-
-// appendText writes bytes as as many characters of a JSON string, without its quotes.
-func (x *conn) appendText(out, text []byte) []byte {
-	x.chars = x.chars[:0]
-	for _, b := range text {
-		x.chars = utf8.AppendRune(x.chars, rune(b))
-	}
-	quoted, _ := jsontext.AppendQuote(out, x.chars) // fails only for invalid UTF-8
-	return append(quoted[:len(out)], quoted[len(out)+1:len(quoted)-1]...)
 }
 
 // toBytes turns characters into the bytes that they stand for. It reports whether all of them stand for one.

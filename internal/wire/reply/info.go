@@ -64,3 +64,17 @@ func (info Info) Keys() (total int64) {
 	}
 	return total
 }
+
+// IsReport reports whether the reply of a command is a page for people, which would be unreadable in quotes.
+func IsReport(args []string) bool {
+	name := strings.ToLower(args[0])
+	if len(args) > 1 {
+		name += " " + strings.ToLower(args[1])
+	}
+	switch name {
+	case "cluster nodes", "cluster info", "client list", "client info", "latency graph", "latency doctor",
+		"memory doctor", "memory malloc-stats", "debug htstats", "debug htstats-key", "debug client-eviction", "proxy info":
+		return true
+	}
+	return strings.EqualFold(args[0], "info") || strings.EqualFold(args[0], "lolwut")
+}

@@ -6,30 +6,44 @@ export const session = {user: '', token: '', readOnly: false, open: false};
 // Refused is an answer that is no success. Its status is that of HTTP, 0 if the server did not answer.
 export class Refused extends Error {
   constructor(status, text) { super(text); this.status = status; }
+
+  // unknown says whether the request may have been carried out all the same.
+  get unknown() { return this.status === 0 || this.status === 502 || this.status === 504; }
 }
 
 // Reply is an error that a command replied.
 export class Reply extends Error {}
+
+// Marked is a part of a reply of runToShow. Its kind is text (a status or a report), integer (too large for a number), string (one that
+// is cut), or elements (the end of an array that is cut). more counts the bytes or elements that are left out.
+export class Marked {
+  constructor({kind, text = '', more = 0}) { Object.assign(this, {kind, text: fromBytes(text), more}); }
+
+  toString() { return this.text + (this.more ? '…' : ''); }
+}
+
+export const maxCommands = 1000; // of a request
+const timeout = 35e3; // longer than the server's own. In a network partition a request would otherwise wait for minutes
 
 let loggedOut = () => {};
 // onLogout calls f when the server does not know the session any more.
 export function onLogout(f) { loggedOut = f; }
 
 export async function request(path, body) {
-  const options = {headers: {'X-Token': session.token}};
+  const options = {headers: {'X-Token': session.token}, signal: AbortSignal.timeout(timeout)};
   if (body !== undefined) {
     options.method = 'POST';
     options.headers['Content-Type'] = 'application/json';
     options.body = JSON.stringify(body);
   }
-  let response;
+  let response, answer;
   try {
     response = await fetch(path, options);
+    if (response.status === 204) return null;
+    answer = await (response.ok ? response.json() : response.json().catch(() => ({error: response.statusText || `HTTP ${response.status}`})));
   } catch {
     throw new Refused(0, 'The server is not responding.');
   }
-  if (response.status === 204) return null;
-  const answer = await response.json().catch(() => ({error: response.statusText}));
   if (response.ok) return answer;
   if (response.status === 401 && path !== 'login' && path !== 'session') loggedOut();
   throw new Refused(response.status, answer.error);
@@ -76,9 +90,14 @@ export async function resume() {
 }
 
 // run sends commands together and returns their replies. An error reply stands among them as a Reply.
-export async function run(commands, db = 0) {
+export async function run(commands, db = 0) { return send(commands, {DB: db}); }
+
+// runToShow sends one command whose reply is for a person. A large reply is cut instead of refused, and may have Marked parts.
+export async function runToShow(args, db = 0) { return (await send([args], {DB: db, Show: true}))[0]; }
+
+async function send(commands, options) {
   const bytes = commands.map(args => args.map(a => toBytes(String(a))));
-  return (await request('run', {DB: db, Commands: bytes})).map(decode);
+  return (await request('run', {...options, Commands: bytes})).map(decode);
 }
 
 // command sends one command, and throws the error that it replies.
@@ -92,7 +111,7 @@ export async function one(args, db = 0) {
 
 // map makes an object of a reply that lists names and values in turn.
 export function map(list) {
-  const m = {};
+  const m = Object.create(null); // a name may be __proto__
   for (let i = 0; i + 1 < (list?.length ?? 0); i += 2) m[list[i]] = list[i + 1];
   return m;
 }
@@ -100,6 +119,7 @@ export function map(list) {
 function decode(reply) {
   if (typeof reply === 'string') return fromBytes(reply);
   if (Array.isArray(reply)) return reply.map(decode);
+  if (reply?.kind) return new Marked(reply);
   if (reply?.error === undefined) return reply;
   const moved = /^MOVED \d+ (.*)/.exec(reply.error);
   if (moved && document.getElementById('shards')) return new Reply(`${moved[1]} serves this key. Use the console of that shard's leader.`);

@@ -3,6 +3,7 @@
 import {session, resume, login, logout, onLogout} from './api.js';
 import {h, note} from './dom.js';
 import {listen, onState} from './live.js';
+import {forgetOffers} from './offer.js';
 import {link, where} from './route.js';
 import {seconds} from './format.js';
 import {shard, showShards} from './shards.js';
@@ -43,6 +44,7 @@ nav.append(...menu.map(v => h('a', {href: link(v.name), title: `g ${v.key}`}, v.
 function open() {
   if (!session.token) return;
   close?.();
+  forgetOffers();
   const {parts} = where(), view = views.find(v => v.name === parts[0]) ?? views[0];
   for (const [i, a] of [...nav.children].entries()) {
     if (menu[i].name === (view.within ?? view.name)) a.setAttribute('aria-current', 'page'); else a.removeAttribute('aria-current');
@@ -80,6 +82,7 @@ async function end() {
   await logout();
   document.getElementById('toasts')?.replaceChildren();
   document.title = 'evald';
+  for (const view of views) view.forget?.();
   close?.();
   close = null;
   main.replaceChildren();

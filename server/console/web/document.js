@@ -2,7 +2,8 @@
 // JSON.parse would round 64-bit integers and reorder members.
 
 import {run, one, Reply} from './api.js';
-import {h, attempt, show, note} from './dom.js';
+import {h, attempt, note} from './dom.js';
+import {show, prose} from './text.js';
 import {number, bytes} from './format.js';
 import {pages, editable, indent} from './values.js';
 
@@ -76,7 +77,7 @@ async function showChildren(view, path, isArray, box) {
     const texts = await ask(view, paths.map((p, i) => [sizes[i] > previewBytes ? 'JSON.TYPE' : 'JSON.GET', key, p]));
     return {next: from + pageRows < length ? from + pageRows : null, rows: children.map((child, i) => h('tr', {},
       h('td', 'key', h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
-      h('td', 'value', sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : show(texts[i]?.slice(1, -1) ?? ''))))};
+      h('td', 'value', sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : prose(texts[i]?.slice(1, -1) ?? ''))))};
   };
   await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read, more: '',
     heads: [[isArray ? 'Index' : 'Member'], ['Value']]});

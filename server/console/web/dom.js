@@ -13,7 +13,8 @@ export function s(name, attributes, ...children) {
 function fill(element, attributes, children) {
   if (typeof attributes === 'string') attributes = {class: attributes};
   for (const [name, value] of Object.entries(attributes ?? {})) {
-    if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
+    if (name === 'onsubmit' || name === 'onclick' && element.localName === 'button') element.addEventListener(name.slice(2), once(element, value));
+    else if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
     else if (name === 'value') element.value = value;
     else if (value !== false && value != null) element.setAttribute(name, value === true ? '' : value);
   }
@@ -21,16 +22,24 @@ function fill(element, attributes, children) {
   return element;
 }
 
-// show writes a value's text so that every character can be seen: bytes that are no text, and control characters, as \x00.
-export function show(text) {
-  return String(text).replace(/[\x00-\x08\x0b-\x1f\x7f]|[\udc80-\udcff]/g, (c, at, all) => {
-    const code = c.charCodeAt(0);
-    if (code >= 0xdc80 && isHigh(all.charCodeAt(at - 1))) return c; // half of a pair
-    return '\\x' + (code & 0xff).toString(16).padStart(2, '0');
-  });
+// once makes the handler of a button or a form ignore events until the promise that it has returned ends.
+function once(element, handler) {
+  return async event => {
+    if (element.ariaBusy) return event.preventDefault();
+    element.ariaBusy = 'true';
+    try { await handler(event); } finally { element.ariaBusy = null; }
+  };
 }
 
-const isHigh = code => code >= 0xd800 && code <= 0xdbff;
+// The second click of a double click, and a key that is held down, would hit whatever has taken the button's place.
+for (const type of ['click', 'keydown']) {
+  addEventListener(type, e => {
+    const again = type === 'click' ? e.detail > 1 : e.repeat && e.key === 'Enter';
+    if (!again || !e.target.closest('button:not([data-repeat])')) return;
+    e.preventDefault();
+    e.stopPropagation();
+  }, true);
+}
 
 // note is a line about what happened.
 export function note(text, bad) { return h('p', {class: bad ? 'note bad' : 'note', role: bad ? 'alert' : 'status'}, text); }
@@ -40,21 +49,44 @@ export async function attempt(where, f) {
   try {
     await f();
   } catch (e) {
-    if (e.status !== 401) where.replaceChildren(note(e.message, true));
+    if (e.status !== 401) where.replaceChildren(note(explain(e), true));
   }
 }
 
-// toast tells at the bottom of the page what has been done. It may offer one more action, for as long as it stays.
+const explain = e => e.message + (e.unknown ? ' A change that was sent may or may not have been made.' : '');
+
+// toast tells at the bottom of the page what has been done. It may offer one more action, for as long as it stays. If run throws, the
+// toast shows the error, and the action can be tried again.
 export function toast(text, {action, run, seconds = 6, bad = false} = {}) {
   const close = () => { clearTimeout(timer); box.remove(); };
-  const box = h('div', {class: bad ? 'toast bad' : 'toast', role: 'status'}, h('span', {}, text),
-    action && h('button', {onclick: () => { close(); run(); }}, action),
+  const failure = h('span', {class: 'below', role: 'alert'});
+  async function act() {
+    try {
+      await run();
+      close();
+    } catch (e) {
+      failure.textContent = `${action} failed. ${explain(e)}`;
+      box.classList.add('bad');
+    }
+  }
+  const box = h('div', {class: bad ? 'toast bad' : 'toast', role: 'status'}, h('span', {}, text, failure),
+    action && h('button', {onclick: act}, action),
     h('button', {class: 'plain', 'aria-label': 'Close', onclick: close}, '×'));
   let shelf = document.getElementById('toasts');
   if (!shelf) document.body.append(shelf = h('div', {id: 'toasts'}));
-  shelf.append(box);
+  shelf.prepend(box); // the older ones stay where they are
   const timer = setTimeout(close, seconds * 1000);
   return close;
+}
+
+// ask shows a question, and resolves to whether the user has pressed the button named yes.
+export function ask({title, content, yes}) {
+  return new Promise(resolve => {
+    const box = h('dialog', {onclose: () => { box.remove(); resolve(box.returnValue === 'yes'); }}, h('h2', {}, title), content,
+      h('form', {method: 'dialog'}, h('button', {class: 'main', value: 'yes'}, yes), ' ', h('button', {value: 'no', autofocus: true}, 'Cancel')));
+    document.body.append(box);
+    box.showModal();
+  });
 }
 
 // poll repeats f while the page is visible, until its result is called.

@@ -1,7 +1,8 @@
 // The error log of scripts and functions.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {h, attempt} from './dom.js';
+import {show, prose} from './text.js';
 import {scriptLink} from './header.js';
 import {number, ago} from './format.js';
 
@@ -13,7 +14,7 @@ const times = n => n === 1 ? 'once' : `${number(n)} times`;
 
 /** @type {(text: string, declared: string[], more?: HTMLElement) => HTMLElement} */
 const message = (text, declared, more) =>
-  h('div', declared.includes(text.split(' ')[0]) ? 'message declared' : 'message', h('code', {}, show(text)), more);
+  h('div', declared.includes(text.split(' ')[0]) ? 'message declared' : 'message', h('code', {}, prose(text)), more);
 
 /**
  * errorLog shows the errors of one function, or of all.
@@ -47,7 +48,7 @@ export function errorLog(name, declared) {
     const next = h('div', {}, items.length > 0 && h('ul', 'plain errors', items),
       hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })},
         `Show ${hidden} older`)),
-      log instanceof Reply ? h('p', 'soft', `The error log is not available: ${show(log.message)}`)
+      log instanceof Reply ? h('p', 'soft', `The error log is not available: ${prose(log.message)}`)
         : items.length === 0 && h('p', 'empty', 'None.'));
     if (next.textContent !== shown) list.replaceChildren(next); // else the focus and the selection stay
     shown = next.textContent;

@@ -1,7 +1,8 @@
 // Functions and scripts: what each costs, its source with the time of each line, and a place to try it.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show, poll} from './dom.js';
+import {h, attempt, poll} from './dom.js';
+import {show} from './text.js';
 import {bars} from './chart.js';
 import {link} from './route.js';
 import {table} from './table.js';

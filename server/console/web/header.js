@@ -1,7 +1,8 @@
 // What the header comments of functions and scripts declare.
 
 import {run, request} from './api.js';
-import {h, show} from './dom.js';
+import {h} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 
 /** @param {string} name */

@@ -1,7 +1,8 @@
 // One key: its value as people think of it, its time to live, and changes that can be taken back for a minute.
 
 import {run, one, session, Reply} from './api.js';
-import {h, attempt, show, toast, note} from './dom.js';
+import {h, attempt, toast, note} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 import {prefixLink} from './prefix.js';
 import {bytes, seconds} from './format.js';

@@ -1,7 +1,8 @@
 // Keys: browse them by what their names begin with. SCAN looks at a few at a time, so the server never waits.
 
 import {run, map, session, Reply} from './api.js';
-import {h, attempt, show, thead} from './dom.js';
+import {h, attempt, thead} from './dom.js';
+import {show} from './text.js';
 import {link, where, setParameter} from './route.js';
 import {prefixLink, parseSearch} from './prefix.js';
 import {number, bytes, seconds} from './format.js';

@@ -1,7 +1,8 @@
 // A library of one's own: an editor that checks while one types, and the versions to which one can go back.
 
 import {command, map, request, run, session, Reply} from './api.js';
-import {h, attempt, show, toast} from './dom.js';
+import {h, attempt, toast} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {editor} from './source.js';

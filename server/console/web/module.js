@@ -1,7 +1,8 @@
 // Values of modules: what the module's INFO command says, and for some types a second query.
 
 import {run, Reply} from './api.js';
-import {h, show, note} from './dom.js';
+import {h, note} from './dom.js';
+import {show} from './text.js';
 
 /** @type {Map<string, string>} */
 const families = new Map([['MBbloom--', 'BF'], ['MBbloomCF', 'CF'], ['CMSk-TYPE', 'CMS'], ['TopK-TYPE', 'TOPK'], ['TDIS-TYPE', 'TDIGEST']]);

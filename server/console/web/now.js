@@ -1,7 +1,8 @@
 // The overview: load, history and findings.
 
 import {request, command, map, session} from './api.js';
-import {h, attempt, show, thead} from './dom.js';
+import {h, attempt, thead} from './dom.js';
+import {show} from './text.js';
 import {listen, latest} from './live.js';
 import {chart} from './chart.js';
 import {scriptLink} from './header.js';

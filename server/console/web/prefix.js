@@ -2,12 +2,12 @@
 // text field and a URL cannot hold every byte.
 
 import {toBytes, fromBytes} from './api.js';
-import {show} from './dom.js';
+import {hexEscaped} from './text.js';
 import {link} from './route.js';
 
 /** Returns the address of the list of keys with a prefix. @param {number} db @param {string} prefix @returns {string} */
 export function prefixLink(db, prefix) {
-  const text = show(prefix.replace(/[\\*?[]/g, '\\$&')).replaceAll('\n', '\\x0a');
+  const text = hexEscaped(prefix.replace(/[\\*?[]/g, '\\$&'));
   return link('keys', db) + '?search=' + encodeURIComponent(text);
 }
 

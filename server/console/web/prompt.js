@@ -1,76 +1,87 @@
 // The command prompt. Its history stays in the page, because arguments can be secrets.
 
-import {run, fromBytes, toBytes, session} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {run, runToShow, session} from './api.js';
+import {h, attempt} from './dom.js';
 import {reply} from './reply.js';
+import {split, words, cut} from './text.js';
 
-const maxEntries = 100, maxElements = 1000;
-/** @type {Record<string, string>} */
-const escapes = {n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07'};
-let history = {token: '', lines: /** @type {string[]} */ ([])};
+const maxEntries = 100;
 
-/** Splits a line by the quoting rules of redis-cli. @param {string} line @returns {string[]} */
-export function split(line) {
-  const word = /([^ \t"']*)(?:"((?:[^"\\]|\\.)*)"|'((?:\\'|[^'])*)')?(?:[ \t]+|$)/y;
-  const text = toBytes(line.trim()), args = [];
-  while (word.lastIndex < text.length) {
-    const match = word.exec(text);
-    if (!match) throw new Error('Unbalanced quotes, or no space after a closing quote.');
-    const [, bare, double = '', single = ''] = match;
-    const unescaped = double.replace(/\\(?:x([0-9a-fA-F]{2})|(.))/g,
-      (_, hex, c) => hex ? String.fromCharCode(parseInt(hex, 16)) : escapes[c] ?? c);
-    args.push(fromBytes(bare + unescaped + single.replaceAll("\\'", "'")));
+/** What outlasts the view. pending ends when all commands that were entered have run. */
+const begin = () => ({lines: /** @type {string[]} */ ([]), db: 0, log: h('div', {role: 'log'}), label: h('code', {}, 'db0>'),
+  pending: Promise.resolve()});
+let state = begin();
+
+/** Discards the history and the replies, at a logout. @returns {void} */
+export function forget() { state = begin(); }
+
+/** @param {typeof state} prompt @param {string[]} args @returns {Promise<Node>} */
+async function execute(prompt, args) {
+  if (args.length !== 2 || args[0].toLowerCase() !== 'select') return reply(await runToShow(args, prompt.db));
+  if (!/^\d{1,9}$/.test(args[1])) throw new Error('SELECT takes the number of a database.');
+  await run([], Number(args[1])); // connections are shared, so each request names its database
+  prompt.db = Number(args[1]);
+  prompt.label.textContent = `db${prompt.db}>`;
+  return h('code', 'reply', 'OK');
+}
+
+/**
+ * Runs lines in order. They were written for each other, as SELECT and DEL are, so a line that cannot be sent ends them.
+ * @param {typeof state} prompt @param {string[][]} commands @param {() => void} shown
+ */
+function enqueue(prompt, commands, shown) {
+  let stopped = false;
+  for (const args of commands) {
+    const result = h('div', {}, '…');
+    prompt.log.append(h('div', {}, h('code', 'soft', '> ' + cut(words(args), 2000)), result));
+    prompt.pending = prompt.pending.then(async () => {
+      if (stopped || prompt !== state || !session.token) return result.replaceChildren('Not sent.');
+      stopped = true;
+      await attempt(result, async () => { result.replaceChildren(await execute(prompt, args)); stopped = false; });
+      if (result.textContent === '…') result.replaceChildren('Not run: log in again.');
+      shown();
+    });
   }
-  return args;
+  while (prompt.log.children.length > Math.max(maxEntries, commands.length)) prompt.log.firstChild.remove();
 }
 
 /** @param {HTMLElement} main @returns {void} */
 export function open(main) {
-  if (history.token !== session.token) history = {token: session.token, lines: []};
-  const {lines} = history;
-  let db = 0, at = lines.length, pending = Promise.resolve();
-  const log = h('div', {role: 'log'}), label = h('code', {}, 'db0>');
-  const input = h('input', {'aria-label': 'Command', class: 'key', spellcheck: 'false', autocapitalize: 'off',
-    autocomplete: 'off', placeholder: 'A command, quoted as in redis-cli; ↑ and ↓ for history', onkeydown: recall});
+  const prompt = state, {lines} = prompt, problem = h('div');
+  let at = lines.length;
+  const input = h('textarea', {'aria-label': 'Command', rows: 1, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off',
+    placeholder: 'A command, quoted as in redis-cli; ↑ and ↓ for history', onkeydown: key, oninput: () => fill(input.value)});
+
+  /** @param {string} text */
+  function fill(text) {
+    if (input.value !== text) input.value = text;
+    input.rows = Math.min(12, text.split('\n').length);
+  }
 
   /** @param {KeyboardEvent} e */
-  function recall(e) {
-    if (e.key !== 'ArrowUp' && e.key !== 'ArrowDown') return;
+  function key(e) {
+    if (e.key === 'Enter' && !e.shiftKey && !e.isComposing) {
+      attempt(problem, submit);
+    } else if ((e.key === 'ArrowUp' || e.key === 'ArrowDown') && (input.rows === 1 || input.value === lines[at])) {
+      at = Math.max(0, Math.min(lines.length, at + (e.key === 'ArrowUp' ? -1 : 1)));
+      fill(lines[at] ?? '');
+    } else return;
     e.preventDefault();
-    at = Math.max(0, Math.min(lines.length, at + (e.key === 'ArrowUp' ? -1 : 1)));
-    input.value = lines[at] ?? '';
   }
 
-  /** @param {string[]} args @returns {Promise<(Node|string)[]>} */
-  async function execute(args) {
-    if (/^select \d+$/i.test(args.join(' '))) { // connections are shared, so each request names its database
-      await run([['PING']], Number(args[1]));
-      db = Number(args[1]);
-      label.textContent = `db${db}>`;
-      return [reply('OK')];
-    }
-    const [value] = await run([args], db);
-    if (!Array.isArray(value) || value.length <= maxElements) return [reply(value)];
-    return [reply(value.slice(0, maxElements)), `${value.length - maxElements} more elements are not shown.`];
-  }
-
-  /** @param {Event} e */
-  function submit(e) {
-    e.preventDefault();
-    const line = input.value, result = h('div', {}, '…');
-    if (!line.trim()) return;
-    if (lines.push(line) > maxEntries) lines.shift();
+  // Each line is a command. None runs unless all can be read.
+  function submit() {
+    /** @type {string} */
+    const text = input.value;
+    problem.replaceChildren();
+    const commands = text.split('\n').map(split).filter(args => args.length);
+    if (!commands.length) return;
+    if (lines.push(text) > maxEntries) lines.shift();
     at = lines.length;
-    input.value = '';
-    log.append(h('div', {}, h('code', 'soft', '> ' + show(line)), result));
-    if (log.children.length > maxEntries) log.firstChild.remove();
-    pending = pending.then(async () => { // commands run in the order in which they were typed
-      await attempt(result, async () => result.replaceChildren(...await execute(split(line))));
-      input.scrollIntoView({block: 'nearest'});
-    });
+    fill('');
+    enqueue(prompt, commands, () => input.scrollIntoView({block: 'nearest'}));
   }
 
-  main.append(h('h1', {}, 'Prompt'),
-    h('section', 'prompt', log, h('form', {class: 'tools', onsubmit: submit}, label, input)));
+  main.append(h('h1', {}, 'Prompt'), h('section', 'prompt', prompt.log, problem, h('div', 'tools', prompt.label, input)));
   input.focus();
 }

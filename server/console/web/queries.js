@@ -1,7 +1,8 @@
 // Live queries: their totals, and those that have taken the most time.
 
 import {command, map} from './api.js';
-import {h, attempt, show, poll} from './dom.js';
+import {h, attempt, poll} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, bytes, percent} from './format.js';

@@ -1,7 +1,8 @@
 // The queues of the pattern library, and their dead jobs.
 
 import {run, one, session} from './api.js';
-import {h, show, toast} from './dom.js';
+import {h, toast} from './dom.js';
+import {show} from './text.js';
 import {table} from './table.js';
 import {number, clock} from './format.js';
 

@@ -1,7 +1,8 @@
 // A time series: its plot over a range that the reader chooses, and what TS.INFO says.
 
 import {run, Reply} from './api.js';
-import {h, s, show, note, attempt} from './dom.js';
+import {h, s, note, attempt} from './dom.js';
+import {show} from './text.js';
 
 const width = 900, height = 220, mostPoints = 450;
 /** @type {[string, number][]} */

@@ -1,7 +1,8 @@
 // Slow log, clients and users: tables that one can filter.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show, toast, poll} from './dom.js';
+import {h, attempt, toast, poll} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {micros, seconds, bytes, clock, number} from './format.js';

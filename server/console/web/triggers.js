@@ -1,7 +1,8 @@
 // Triggers, timers, cron jobs and stream consumers, and the dead letters of one of them.
 
 import {run, command, map, session} from './api.js';
-import {h, attempt, show, toast, poll} from './dom.js';
+import {h, attempt, toast, poll} from './dom.js';
+import {show} from './text.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, seconds, ago} from './format.js';

@@ -1,7 +1,8 @@
 // "Try it": a form that calls a function or script, as a dry run or for real.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show, toast} from './dom.js';
+import {h, attempt, toast} from './dom.js';
+import {show} from './text.js';
 import {reply} from './reply.js';
 import {header, isScript} from './header.js';
 

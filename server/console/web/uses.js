@@ -1,7 +1,8 @@
 // The pattern library's data, found by key names.
 
 import {run, Reply} from './api.js';
-import {h, attempt, show, poll, thead} from './dom.js';
+import {h, attempt, poll, thead} from './dom.js';
+import {show} from './text.js';
 import {link, where, setParameter} from './route.js';
 import {number, seconds, percent, clock} from './format.js';
 import {queues} from './queues.js';

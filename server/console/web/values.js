@@ -2,7 +2,8 @@
 // @ts-nocheck: untyped, but typed files import it.
 
 import {run, one, Reply} from './api.js';
-import {h, attempt, show, note, thead} from './dom.js';
+import {h, attempt, note, thead} from './dom.js';
+import {show, prose} from './text.js';
 import {number, clock, bytes, seconds} from './format.js';
 import {decodeMessagePack} from './msgpack.js';
 import {searchable} from './search.js';
@@ -63,7 +64,7 @@ function pretty(text) {
   if (/^\s*[[{]/.test(text) && text.length < longest) {
     try {
       JSON.parse(text);
-      return show(indent(text));
+      return prose(indent(text));
     } catch { /* it only looks like JSON */ }
   }
   return unpacked(text);
