@@ -161,36 +161,44 @@ func (c *Console) do(r *http.Request, s *session, db int, commands [][]string) (
 	return c.send(r, s, batch{DB: db, Commands: commands})
 }
 
-func (c *Console) send(r *http.Request, s *session, ask batch) ([]byte, error) {
+func (c *Console) send(r *http.Request, s *session, ask batch) (answer []byte, err error) {
+	err = c.use(r, s, ask.DB, func(x *conn) (err error) {
+		if ask.Show {
+			x.excerpt = &excerpt{values: shownValues, bytes: shownBytes, report: reply.IsReport(ask.Commands[0])}
+		}
+		answer, err = x.exchange(ask.Commands...)
+		x.excerpt = nil
+		return err
+	})
+	return answer, err
+}
+
+// use calls f with a connection of the session that has selected db. If f fails, the connection is closed.
+func (c *Console) use(r *http.Request, s *session, db int, f func(*conn) error) error {
 	x, err := s.take(c, r)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	// The server knows nothing of a logout, and a leader nothing of the password of a connection that a follower proxies.
 	stop := context.AfterFunc(s.life, func() { x.SetDeadline(time.Now().Add(endGrace)) })
 	defer stop()
-	if ask.DB != x.db {
-		answer, err := x.exchange([]string{"SELECT", strconv.Itoa(ask.DB)})
+	if db != x.db {
+		answer, err := x.exchange([]string{"SELECT", strconv.Itoa(db)})
 		if err == nil && isError(answer) {
 			s.give(x)
-			return nil, errNoDatabase
+			return errNoDatabase
 		}
-		x.db = ask.DB // if it has failed, the next exchange does
+		x.db = db // if it has failed, the next exchange does
 	}
-	if ask.Show {
-		x.excerpt = &excerpt{values: shownValues, bytes: shownBytes, report: reply.IsReport(ask.Commands[0])}
-	}
-	answer, err := x.exchange(ask.Commands...)
-	x.excerpt = nil
-	if err != nil {
+	if err := f(x); err != nil {
 		x.Close()
 		if err != errTooLong {
 			err = fmt.Errorf("%w: %v", errNoReply, err)
 		}
-		return nil, err
+		return err
 	}
 	s.give(x)
-	return answer, nil
+	return nil
 }
 
 // isError reports whether the first reply of an answer is an error.

@@ -116,7 +116,7 @@ export function map(list) {
   return m;
 }
 
-function decode(reply) {
+export function decode(reply) {
   if (typeof reply === 'string') return fromBytes(reply);
   if (Array.isArray(reply)) return reply.map(decode);
   if (reply?.kind) return new Marked(reply);

@@ -61,6 +61,7 @@ export function toast(text, {action, run, seconds = 6, bad = false} = {}) {
   const close = () => { clearTimeout(timer); box.remove(); };
   const failure = h('span', {class: 'below', role: 'alert'});
   async function act() {
+    clearTimeout(timer); // after a failure it stays until it is closed
     try {
       await run();
       close();
