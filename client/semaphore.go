@@ -54,6 +54,28 @@ func (s *Semaphore) Do(ctx context.Context, weight int64, f func(ctx context.Con
 	return do(ctx, func(ctx context.Context) (*Lock, error) { return s.Acquire(ctx, weight) }, f)
 }
 
+// Holder is one holder of a semaphore's permits.
+type Holder struct {
+	Token  string
+	TTL    time.Duration // until its permits expire
+	Weight int64
+}
+
+// Holders returns up to 1000 holders, the earliest expiry first.
+func (s *Semaphore) Holders(ctx context.Context) (list []Holder, err error) {
+	r, err := s.c.array(ctx, 1, "lock_holders", s.keys[:2], "semaphore", 0, 1000)
+	if err != nil {
+		return nil, err
+	}
+	r.int() // their number
+	for r.more() && r.err == nil {
+		list = append(list, Holder{Token: r.str(), TTL: r.ms(), Weight: r.int()})
+		r.int() // a semaphore has no fence
+		r.str() // and no detail
+	}
+	return list, r.err
+}
+
 // InUse returns how many permits are taken.
 func (s *Semaphore) InUse(ctx context.Context) (int64, error) {
 	r, err := s.c.array(ctx, 3, "sem_inspect", s.keys[:2])

@@ -337,11 +337,26 @@ func (s *Sessions) List(ctx context.Context, user string) ([]Device, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []Device
+	list := r.devices()
+	return list, r.err
+}
+
+// Inspect returns n (up to 1000) sessions of a user from offset on, in the order of List, and the number of all. Unlike List
+// it does not write, so it needs only read permissions.
+func (s *Sessions) Inspect(ctx context.Context, user string, offset, n int) ([]Device, int64, error) {
+	r, err := s.c.array(ctx, 1, "sess_inspect", []string{s.index(userTag(user))}, offset, n)
+	if err != nil {
+		return nil, 0, err
+	}
+	total, list := r.int(), r.devices()
+	return list, total, r.err
+}
+
+func (r *reply) devices() (list []Device) {
 	for r.more() && r.err == nil {
 		list = append(list, Device{ID: r.str(), Expires: time.UnixMilli(r.int()), Created: time.UnixMilli(r.int())})
 	}
-	return list, r.err
+	return list
 }
 
 // Count returns how many sessions a user has.

@@ -6,23 +6,27 @@ package scripts
 import (
 	"fmt"
 	"strings"
+
+	"github.com/evald/evald/internal/patternkeys"
 )
 
-// keySets returns the keys of each pattern, in the order in which its functions take them. * stands for the instance's name.
-func keySets() map[string][]string {
-	return map[string][]string{
-		"queue": {"ready=q:{*}:ready (zset)", "delayed=q:{*}:delayed (zset)", "leased=q:{*}:leased (zset)", "body=q:{*}:body (hash)",
-			"dead=q:{*}:dead (zset)", "wake=q:{*}:wake (stream)"},
-		"mutex":     {"lock=lock:{*} (string)", "fence=lock:{*}:fence (string)"},
-		"semaphore": {"holders=sem:{*} (zset)", "weights=sem:{*}:weights (hash)"},
-		"election":  {"leader=leader:{*} (hash)", "epoch=leader:{*}:epoch (string)"},
+// keySet returns the key lines that a pattern's name expands to, or nil if it is none. * stands for the instance's name.
+func keySet(pattern string) (lines []string) {
+	n := map[string]int{"queue": 6, "mutex": 2, "semaphore": 2, "election": 2}[pattern] // a header takes the first n keys
+	if n == 0 {
+		return nil
 	}
+	set := patternkeys.Sets()[pattern]
+	for _, key := range set.Keys[:n] {
+		lines = append(lines, fmt.Sprintf("%s=%s:{*}%s (%s)", key.Role, set.Base, key.Suffix, key.Type))
+	}
+	return lines
 }
 
 // addKeys adds the key of one @key line, or all keys of a pattern.
 func addKeys(keys []Param, line string) (_ []Param, err error) {
 	m := paramRE.FindStringSubmatch(line)
-	if m == nil || keySets()[m[2]] == nil {
+	if m == nil || keySet(m[2]) == nil {
 		return addKey(keys, line)
 	}
 	name, instance, _ := strings.Cut(m[1], "=")
@@ -31,7 +35,7 @@ func addKeys(keys []Param, line string) (_ []Param, err error) {
 		return nil, fmt.Errorf("want the name of the %s after =, without braces, such as mail or mail:<tenant>", pattern)
 	}
 	verbatim := strings.NewReplacer("!>", "!>", ">", "!>").Replace(instance)
-	for _, key := range keySets()[pattern] {
+	for _, key := range keySet(pattern) {
 		if keys, err = addKey(keys, name+"_"+strings.Replace(key, "*", verbatim, 1)+" "+text); err != nil {
 			return nil, err
 		}

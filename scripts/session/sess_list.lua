@@ -18,10 +18,4 @@ local bad = needs(limit, 'limit must be a whole number from 1 to 1000')
 if bad then return bad end
 
 prune_index(idx, now_ms())
-local rows, reply = redis.call('ZREVRANGE', idx, 0, int(limit - 1), 'WITHSCORES'), {}
-for i = 1, #rows, 2 do
-  reply[#reply + 1] = sid_of(rows[i])
-  reply[#reply + 1] = tonumber(rows[i + 1])
-  reply[#reply + 1] = tonumber(string.sub(rows[i], 1, CREATED - 1))
-end
-return reply
+return add_sessions({}, idx, 0, limit)

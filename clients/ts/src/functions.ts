@@ -1161,6 +1161,52 @@ export class Lock {
   }
 
   /**
+   * List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.
+   * Null: the key holds something else.
+   */
+  async lockHolders(o: {
+    /** the first key of that kind's functions */
+    lock: string;
+    /** the writer key of a read-write lock, which requires it; the weights of a semaphore, if it has them */
+    other?: string;
+    /** the kind of lock */
+    kind: 'reentrant' | 'fair' | 'rw' | 'semaphore' | 'leader';
+    /** holders to skip; default 0 */
+    offset?: number;
+    /** most to list, 1 to 1000; default 100 */
+    count?: number;
+  }): Promise<{
+    /** holders whose time has not run out */
+    total: number;
+    holders: {
+      /** names the holder; the earliest expiry comes first, and a writer last */
+      id: string;
+      /** ms: until its hold ends, -1 = never */
+      ttl: number;
+      /** its permits, or the hold count of a reentrant lock; otherwise 1 */
+      count: number;
+      /** of a fair lock, or the leader's epoch; otherwise 0 */
+      fence: number;
+      /** read or write, or the leader's metadata; otherwise "" */
+      detail: string;
+    }[];
+  } | null> {
+    const reply = await this.call('lock_holders', [text(o.lock), ...upTo([['other', o.other]])], [text(o.kind), ...upTo([['offset', o.offset, '0'], ['count', o.count, '100']])], true, true);
+    if (reply === null) return null;
+    const r = new Reader(reply);
+    return {
+      total: r.integer(),
+      holders: r.all((r) => ({ id: r.text(), ttl: r.integer(), count: r.integer(), fence: r.integer(), detail: r.text() })),
+    };
+  }
+
+  /** Yields the reply of lockHolders, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLockHolders(o: globalThis.Parameters<Lock['lockHolders']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lock_holders', [text(o.lock), ...upTo([['other', o.other]])], [text(o.kind), ...upTo([['offset', o.offset, '0'], ['count', o.count, '100']])], options,
+      (call) => new Lock(call).lockHolders(o));
+  }
+
+  /**
    * Read a mutex's owner, TTL and latest fencing token.
    */
   async lockInspect(o: {
@@ -3148,6 +3194,46 @@ export class Session {
   }
 
   /**
+   * Count and list a user's active sessions without writing, latest expiry first.
+   * Null: the key is no index of sessions.
+   */
+  async sessInspect(o: {
+    /** the user's index */
+    idx: string;
+    /** a session: only this one is counted and listed */
+    sess?: string;
+    /** sessions to skip; default 0 */
+    offset?: number;
+    /** most to list, 1 to 1000; default 100 */
+    count?: number;
+  }): Promise<{
+    /** active sessions */
+    total: number;
+    sessions: {
+      /** its id */
+      sid: string;
+      /** ms: since 1970 */
+      expiresAt: number;
+      /** ms: since 1970 */
+      created: number;
+    }[];
+  } | null> {
+    const reply = await this.call('sess_inspect', [text(o.idx), ...upTo([['sess', o.sess]])], [...upTo([['offset', o.offset, '0'], ['count', o.count, '100']])], true, true);
+    if (reply === null) return null;
+    const r = new Reader(reply);
+    return {
+      total: r.integer(),
+      sessions: r.all((r) => ({ sid: r.text(), expiresAt: r.integer(), created: r.integer() })),
+    };
+  }
+
+  /** Yields the reply of sessInspect, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchSessInspect(o: globalThis.Parameters<Session['sessInspect']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'sess_inspect', [text(o.idx), ...upTo([['sess', o.sess]])], [...upTo([['offset', o.offset, '0'], ['count', o.count, '100']])], options,
+      (call) => new Session(call).sessInspect(o));
+  }
+
+  /**
    * List a user's active sessions, latest expiry first, and remove expired ones from the index.
    */
   async sessList(o: {
@@ -4305,6 +4391,8 @@ export class Util {
     offset: number;
     /** how many, 1 to 100 */
     n: number;
+    /** the most to return of each payload; 0 = all of it; default 0 */
+    bytes?: number;
   }): Promise<{
     jobs: {
       /** the job's id */
@@ -4317,7 +4405,7 @@ export class Util {
       died: number;
     }[];
   }> {
-    const reply = await this.call('queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], true, true);
+    const reply = await this.call('queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n), ...upTo([['bytes', o.bytes, '0']])], true, true);
     const r = new Reader(reply);
     return {
       jobs: r.all((r) => ({ id: r.text(), payload: r.text(), tries: r.integer(), died: r.integer() })),
@@ -4326,7 +4414,7 @@ export class Util {
 
   /** Yields the reply of queueDead, and again whenever it changes. It needs evald. An error ends the watch. */
   watchQueueDead(o: globalThis.Parameters<Util['queueDead']>[0], options: watchOptions = {}) {
-    return watching(this.call, 'queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], options,
+    return watching(this.call, 'queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n), ...upTo([['bytes', o.bytes, '0']])], options,
       (call) => new Util(call).queueDead(o));
   }
 
@@ -4733,7 +4821,7 @@ export const version: string = '0.8.0';
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {
   'lock': {
-    functions: ['barrier_arrive', 'fairlock_acquire', 'fairlock_cancel', 'fairlock_release', 'fence_check', 'fenced_set', 'latch_down', 'latch_init', 'latch_wait', 'leader_campaign', 'leader_resign', 'lock_acquire', 'lock_acquire_many', 'lock_extend', 'lock_extend_many', 'lock_force', 'lock_inspect', 'lock_release', 'lock_release_many', 'rlock_acquire', 'rlock_extend', 'rlock_release', 'rwlock_extend', 'rwlock_read', 'rwlock_release', 'rwlock_write', 'sem_acquire', 'sem_inspect', 'sem_refresh', 'sem_release'],
+    functions: ['barrier_arrive', 'fairlock_acquire', 'fairlock_cancel', 'fairlock_release', 'fence_check', 'fenced_set', 'latch_down', 'latch_init', 'latch_wait', 'leader_campaign', 'leader_resign', 'lock_acquire', 'lock_acquire_many', 'lock_extend', 'lock_extend_many', 'lock_force', 'lock_holders', 'lock_inspect', 'lock_release', 'lock_release_many', 'rlock_acquire', 'rlock_extend', 'rlock_release', 'rwlock_extend', 'rwlock_read', 'rwlock_release', 'rwlock_write', 'sem_acquire', 'sem_inspect', 'sem_refresh', 'sem_release'],
     source: `#!lua name=lock
 -- @library lock
 -- @purpose Mutexes, reentrant, read-write and fair locks, semaphores, leader election, fencing.
@@ -5805,6 +5893,81 @@ redis.call('SET', lock, token, 'PX', int(ttl))
 protect(lock)
 wake(KEYS[3], lock)
 return {number, owner or ''}
+end),
+}
+
+-- @name lock_holders
+-- @purpose List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.
+-- @key lock (any) the first key of that kind's functions
+-- @key [other] (any) the writer key of a read-write lock, which requires it; the weights of a semaphore, if it has them
+-- @arg kind (reentrant|fair|rw|semaphore|leader) the kind of lock
+-- @arg [offset=0] (count) holders to skip
+-- @arg [count=100] (count) most to list, 1 to 1000
+-- @reply nil the key holds something else
+-- @reply total (count) holders whose time has not run out
+-- @reply holders[].id (string) names the holder; the earliest expiry comes first, and a writer last
+-- @reply holders[].ttl (ms) until its hold ends, -1 = never
+-- @reply holders[].count (count) its permits, or the hold count of a reentrant lock; otherwise 1
+-- @reply holders[].fence (integer) of a fair lock, or the leader's epoch; otherwise 0
+-- @reply holders[].detail (string) read or write, or the leader's metadata; otherwise ""
+-- @complexity O(log N + count) with N holders
+-- @flags no-writes
+-- @since 0.8.0
+-- @example FCALL_RO lock_holders 2 sem:{db} sem:{db}:weights semaphore 0 100
+redis.register_function{
+  function_name = 'lock_holders',
+  description = "List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.",
+  flags = {'no-writes'},
+  callback = part('lock_holders', function(KEYS, ARGV)
+if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lock_holders numkeys lock [other] kind [offset] [count]') end
+
+local lock, other, kind = KEYS[1], KEYS[2], ARGV[1]
+local offset, count = whole(ARGV[2] or 0, 0, 1000000000), whole(ARGV[3] or 100, 1, MAX_BATCH)
+local shared = kind == 'rw' or kind == 'semaphore'
+local bad = needs(shared or kind == 'reentrant' or kind == 'fair' or kind == 'leader',
+    'kind must be reentrant, fair, rw, semaphore or leader')
+  or needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(count, 'count must be a whole number from 1 to 1000')
+  or needs(other or kind ~= 'rw', 'keys: readers writer')
+if bad then return bad end
+
+local reply = {0}
+local function add(id, ttl, holds, fence, detail)
+  local n = #reply
+  reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4], reply[n + 5] = id, ttl, holds, fence, detail
+end
+
+if not shared then
+  local ttl, id, holds, fence, meta = redis.call('PTTL', lock), nil, 1, 0, ''
+  if ttl == -2 then return reply end
+  if kind == 'fair' then
+    id, fence = holder(lock)
+    if fence == 0 then return false end
+  elseif kind == 'reentrant' then
+    id, holds = unpack(redis.call('HMGET', lock, 'owner', 'count'))
+  else
+    id, fence, meta = unpack(redis.call('HMGET', lock, 'id', 'epoch', 'meta'))
+  end
+  if not (id and tonumber(holds) and tonumber(fence) and meta) then return false end
+  reply[1] = 1
+  if offset == 0 then add(id, ttl, tonumber(holds), tonumber(fence), meta) end
+  return reply
+end
+
+local now = now_ms()
+local live = redis.call('ZCOUNT', lock, '(' .. int(now), '+inf')
+if live == 0 and redis.call('PTTL', lock) == -1 then return false end
+local writer = kind == 'rw' and redis.call('GET', other)
+reply[1] = writer and live + 1 or live
+local first = redis.call('ZCARD', lock) - live + offset
+local rows = redis.call('ZRANGE', lock, int(first), int(first + count - 1), 'WITHSCORES')
+for i = 1, #rows, 2 do
+  local weight = kind == 'semaphore' and other and tonumber(redis.call('HGET', other, rows[i])) or 1
+  add(rows[i], rows[i + 1] - now, weight, 0, kind == 'rw' and 'read' or '')
+end
+if writer and offset <= live and live < offset + count then
+  add(writer, redis.call('PTTL', other), 1, 0, 'write')
+end
+return reply
 end),
 }
 
@@ -9715,7 +9878,7 @@ redis.register_function{
 `,
   },
   'session': {
-    functions: ['sess_count', 'sess_create', 'sess_destroy', 'sess_destroy_all', 'sess_flash_pop', 'sess_flash_put', 'sess_get', 'sess_list', 'sess_read', 'sess_replace', 'sess_retire', 'sess_rotate', 'sess_touch', 'sess_update'],
+    functions: ['sess_count', 'sess_create', 'sess_destroy', 'sess_destroy_all', 'sess_flash_pop', 'sess_flash_put', 'sess_get', 'sess_inspect', 'sess_list', 'sess_read', 'sess_replace', 'sess_retire', 'sess_rotate', 'sess_touch', 'sess_update'],
     source: `#!lua name=session
 -- @library session
 -- @purpose Sessions with absolute and idle expiry, a cap per user, compare-and-set, rotation.
@@ -9800,6 +9963,21 @@ end
 
 local function sid_of(member)
   return string.sub(member, CREATED + 1)
+end
+
+-- created_of returns nil for a text that is no member of an index.
+local function created_of(member)
+  return string.find(member, ':', 1, true) == CREATED and tonumber(string.sub(member, 1, CREATED - 1)) or nil
+end
+
+-- add_sessions appends the id, expiry and creation of up to n sessions from offset on, latest expiry first.
+local function add_sessions(reply, idx, offset, n)
+  local rows = n > 0 and redis.call('ZREVRANGE', idx, int(offset), int(offset + n - 1), 'WITHSCORES') or {}
+  for i = 1, #rows, 2 do
+    local at = #reply
+    reply[at + 1], reply[at + 2], reply[at + 3] = sid_of(rows[i]), tonumber(rows[i + 1]), created_of(rows[i]) or 0
+  end
+  return reply
 end
 
 -- open_session reads a session's own fields: a table, or nil if it is not there or has expired.
@@ -10182,6 +10360,46 @@ return session_reply(sess, idx, open_session(sess, idx, now), touch, now)
 end),
 }
 
+-- @name sess_inspect
+-- @purpose Count and list a user's active sessions without writing, latest expiry first.
+-- @key idx (zset) the user's index
+-- @key [sess] (hash) a session: only this one is counted and listed
+-- @arg [offset=0] (count) sessions to skip
+-- @arg [count=100] (count) most to list, 1 to 1000
+-- @reply nil the key is no index of sessions
+-- @reply total (count) active sessions
+-- @reply sessions[].sid (string) its id
+-- @reply sessions[].expires_at (ms) since 1970
+-- @reply sessions[].created (ms) since 1970
+-- @complexity O(log N + count) with N sessions
+-- @flags no-writes
+-- @since 0.8.0
+-- @example FCALL_RO sess_inspect 1 sess:{u7}:idx 0 100
+redis.register_function{
+  function_name = 'sess_inspect',
+  description = "Count and list a user's active sessions without writing, latest expiry first.",
+  flags = {'no-writes'},
+  callback = part('sess_inspect', function(KEYS, ARGV)
+if #KEYS < 1 or #KEYS > 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_inspect numkeys idx [sess] [offset] [count]') end
+
+local idx, sess = KEYS[1], KEYS[2]
+local offset, count = whole(ARGV[1] or 0, 0, 1000000000), whole(ARGV[2] or 100, 1, MAX_BATCH)
+local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000')
+  or needs(count, 'count must be a whole number from 1 to 1000')
+if bad then return bad end
+
+local now, newest = now_ms(), redis.call('ZRANGE', idx, -1, -1)[1]
+if newest and not created_of(newest) then return false end
+if sess then
+  local s = open_session(sess, idx, now)
+  if not s then return {0} end
+  return offset == 0 and {1, sid_of(s.member), s.expires, s.created} or {1}
+end
+local live = redis.call('ZCOUNT', idx, '(' .. int(now), '+inf')
+return add_sessions({live}, idx, offset, math.min(count, live - offset))
+end),
+}
+
 -- @name sess_list
 -- @purpose List a user's active sessions, latest expiry first, and remove expired ones from the index.
 -- @key idx (zset) the user's index
@@ -10206,13 +10424,7 @@ local bad = needs(limit, 'limit must be a whole number from 1 to 1000')
 if bad then return bad end
 
 prune_index(idx, now_ms())
-local rows, reply = redis.call('ZREVRANGE', idx, 0, int(limit - 1), 'WITHSCORES'), {}
-for i = 1, #rows, 2 do
-  reply[#reply + 1] = sid_of(rows[i])
-  reply[#reply + 1] = tonumber(rows[i + 1])
-  reply[#reply + 1] = tonumber(string.sub(rows[i], 1, CREATED - 1))
-end
-return reply
+return add_sessions({}, idx, 0, limit)
 end),
 }
 
@@ -12785,6 +12997,7 @@ end),
 -- @key dead (zset) jobs with no tries left, no TTL
 -- @arg offset (count) how many to skip
 -- @arg n (count) how many, 1 to 100
+-- @arg [bytes=0] (count) the most to return of each payload; 0 = all of it
 -- @reply jobs[].id (string) the job's id
 -- @reply jobs[].payload (string) what was enqueued; empty if body was deleted
 -- @reply jobs[].tries (count) how often it was tried
@@ -12798,10 +13011,12 @@ redis.register_function{
   description = "List the dead jobs of a queue, oldest first.",
   flags = {'no-writes'},
   callback = part('queue_dead', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n') end
+if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n [bytes]') end
 
 local offset, n = whole(ARGV[1], 0, 1000000000), whole(ARGV[2], 1, 100)
+local bytes = whole(ARGV[3] or 0, 0, 1000000000)
 local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(n, 'n must be a whole number from 1 to 100')
+  or needs(bytes, 'bytes must be a whole number from 0 to 1000000000')
 if bad then return bad end
 
 local q, reply = open_queue(KEYS), {}
@@ -12810,7 +13025,8 @@ for i = 1, #rows, 2 do
   local id, at = rows[i], #reply
   local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
   local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
-  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, math.floor(rows[i + 1])
+  local payload = b[1] and bytes > 0 and string.sub(b[1], 1, bytes) or b[1] or ''
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, payload, made, math.floor(rows[i + 1])
 end
 return reply
 end),

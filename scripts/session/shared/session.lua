@@ -17,6 +17,21 @@ local function sid_of(member)
   return string.sub(member, CREATED + 1)
 end
 
+-- created_of returns nil for a text that is no member of an index.
+local function created_of(member)
+  return string.find(member, ':', 1, true) == CREATED and tonumber(string.sub(member, 1, CREATED - 1)) or nil
+end
+
+-- add_sessions appends the id, expiry and creation of up to n sessions from offset on, latest expiry first.
+local function add_sessions(reply, idx, offset, n)
+  local rows = n > 0 and redis.call('ZREVRANGE', idx, int(offset), int(offset + n - 1), 'WITHSCORES') or {}
+  for i = 1, #rows, 2 do
+    local at = #reply
+    reply[at + 1], reply[at + 2], reply[at + 3] = sid_of(rows[i]), tonumber(rows[i + 1]), created_of(rows[i]) or 0
+  end
+  return reply
+end
+
 -- open_session reads a session's own fields: a table, or nil if it is not there or has expired.
 local function open_session(sess, idx, now)
   local f = redis.call('HMGET', sess, '_c', '_a', '_i', '_v', '_m')

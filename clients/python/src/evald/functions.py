@@ -975,6 +975,32 @@ def _read_lock_force(reply: Any) -> LockForce:
     return LockForce(r.integer(), r.text())
 
 
+class LockHoldersRow(NamedTuple):
+    id: str
+    """names the holder; the earliest expiry comes first, and a writer last"""
+    ttl: int
+    """ms: until its hold ends, -1 = never"""
+    count: int  # type: ignore[assignment]
+    """its permits, or the hold count of a reentrant lock; otherwise 1"""
+    fence: int
+    """of a fair lock, or the leader's epoch; otherwise 0"""
+    detail: str
+    """read or write, or the leader's metadata; otherwise \"\""""
+
+
+class LockHolders(NamedTuple):
+    total: int
+    """holders whose time has not run out"""
+    holders: list[LockHoldersRow]
+
+
+def _read_lock_holders(reply: Any) -> LockHolders | None:
+    if reply is None:
+        return None
+    r = _Reader(reply)
+    return LockHolders(r.integer(), r.all(lambda r: LockHoldersRow(r.text(), r.integer(), r.integer(), r.integer(), r.text())))
+
+
 class LockInspect(NamedTuple):
     held: bool
     """true: the lock is held"""
@@ -1217,6 +1243,16 @@ class Lock:
         """Acquire a mutex even if another owner holds it. Only the fencing token stops the previous owner's writes."""
         return _read_lock_force(self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
+    def lock_holders(self, *, lock: str, other: str | None = None, kind: Literal["reentrant", "fair", "rw", "semaphore", "leader"], offset: int | None = None, count: int | None = None) -> LockHolders | None:
+        """List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.
+
+        None: the key holds something else."""
+        return _read_lock_holders(self._call("lock_holders", [_text(lock), *_up_to(("other", other, None))], [_text(kind), *_up_to(("offset", offset, "0"), ("count", count, "100"))], True))
+
+    def watch_lock_holders(self, *, lock: str, other: str | None = None, kind: Literal["reentrant", "fair", "rw", "semaphore", "leader"], offset: int | None = None, count: int | None = None) -> _Generator[LockHolders | None, None, None]:
+        """Yields the reply of lock_holders, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lock_holders, "lock_holders", [_text(lock), *_up_to(("other", other, None))], [_text(kind), *_up_to(("offset", offset, "0"), ("count", count, "100"))])
+
     def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         """Read a mutex's owner, TTL and latest fencing token."""
         return _read_lock_inspect(self._call("lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [], True))
@@ -1355,6 +1391,12 @@ class AsyncLock:
 
     async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: float | timedelta) -> LockForce:
         return _read_lock_force(await self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
+
+    async def lock_holders(self, *, lock: str, other: str | None = None, kind: Literal["reentrant", "fair", "rw", "semaphore", "leader"], offset: int | None = None, count: int | None = None) -> LockHolders | None:
+        return _read_lock_holders(await self._call("lock_holders", [_text(lock), *_up_to(("other", other, None))], [_text(kind), *_up_to(("offset", offset, "0"), ("count", count, "100"))], True))
+
+    def watch_lock_holders(self, *, lock: str, other: str | None = None, kind: Literal["reentrant", "fair", "rw", "semaphore", "leader"], offset: int | None = None, count: int | None = None) -> _AsyncGenerator[LockHolders | None, None]:
+        return _watch_async(self._redis, _read_lock_holders, "lock_holders", [_text(lock), *_up_to(("other", other, None))], [_text(kind), *_up_to(("offset", offset, "0"), ("count", count, "100"))])
 
     async def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         return _read_lock_inspect(await self._call("lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [], True))
@@ -2562,6 +2604,28 @@ def _read_sess_get(reply: Any) -> SessGet | None:
     return SessGet(r.integer(), r.integer(), r.integer(), r.integer(), r.all(lambda r: SessGetRow(r.text(), r.text())))
 
 
+class SessInspectRow(NamedTuple):
+    sid: str
+    """its id"""
+    expires_at: int
+    """ms: since 1970"""
+    created: int
+    """ms: since 1970"""
+
+
+class SessInspect(NamedTuple):
+    total: int
+    """active sessions"""
+    sessions: list[SessInspectRow]
+
+
+def _read_sess_inspect(reply: Any) -> SessInspect | None:
+    if reply is None:
+        return None
+    r = _Reader(reply)
+    return SessInspect(r.integer(), r.all(lambda r: SessInspectRow(r.text(), r.integer(), r.integer())))
+
+
 class SessListRow(NamedTuple):
     sid: str
     """its id"""
@@ -2719,6 +2783,16 @@ class Session:
         Deprecated: Use sess_read."""
         return _read_sess_get(self._call("sess_get", [_text(sess), *_up_to(("idx", idx, None))], [_text(touch)], False))
 
+    def sess_inspect(self, *, idx: str, sess: str | None = None, offset: int | None = None, count: int | None = None) -> SessInspect | None:
+        """Count and list a user's active sessions without writing, latest expiry first.
+
+        None: the key is no index of sessions."""
+        return _read_sess_inspect(self._call("sess_inspect", [_text(idx), *_up_to(("sess", sess, None))], [*_up_to(("offset", offset, "0"), ("count", count, "100"))], True))
+
+    def watch_sess_inspect(self, *, idx: str, sess: str | None = None, offset: int | None = None, count: int | None = None) -> _Generator[SessInspect | None, None, None]:
+        """Yields the reply of sess_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_sess_inspect, "sess_inspect", [_text(idx), *_up_to(("sess", sess, None))], [*_up_to(("offset", offset, "0"), ("count", count, "100"))])
+
     def sess_list(self, *, idx: str, limit: int) -> SessList:
         """List a user's active sessions, latest expiry first, and remove expired ones from the index."""
         return _read_sess_list(self._call("sess_list", [_text(idx)], [_text(limit)], False))
@@ -2786,6 +2860,12 @@ class AsyncSession:
     async def sess_get(self, *, sess: str, idx: str | None = None, touch: bool) -> SessGet | None:
         """Deprecated: Use sess_read."""
         return _read_sess_get(await self._call("sess_get", [_text(sess), *_up_to(("idx", idx, None))], [_text(touch)], False))
+
+    async def sess_inspect(self, *, idx: str, sess: str | None = None, offset: int | None = None, count: int | None = None) -> SessInspect | None:
+        return _read_sess_inspect(await self._call("sess_inspect", [_text(idx), *_up_to(("sess", sess, None))], [*_up_to(("offset", offset, "0"), ("count", count, "100"))], True))
+
+    def watch_sess_inspect(self, *, idx: str, sess: str | None = None, offset: int | None = None, count: int | None = None) -> _AsyncGenerator[SessInspect | None, None]:
+        return _watch_async(self._redis, _read_sess_inspect, "sess_inspect", [_text(idx), *_up_to(("sess", sess, None))], [*_up_to(("offset", offset, "0"), ("count", count, "100"))])
 
     async def sess_list(self, *, idx: str, limit: int) -> SessList:
         return _read_sess_list(await self._call("sess_list", [_text(idx)], [_text(limit)], False))
@@ -3633,13 +3713,13 @@ class Util:
         Deprecated: Use queue_lease."""
         return _read_queue_claim(self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> QueueDead:
+    def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int, bytes: int | None = None) -> QueueDead:
         """List the dead jobs of a queue, oldest first."""
-        return _read_queue_dead(self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)], True))
+        return _read_queue_dead(self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n), *_up_to(("bytes", bytes, "0"))], True))
 
-    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> _Generator[QueueDead, None, None]:
+    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int, bytes: int | None = None) -> _Generator[QueueDead, None, None]:
         """Yields the reply of queue_dead, and again whenever it changes. It needs evald. An error ends the watch."""
-        return _watch(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
+        return _watch(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n), *_up_to(("bytes", bytes, "0"))])
 
     def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: float | timedelta) -> QueueExtend:
         """Renew the lease of a running job."""
@@ -3781,11 +3861,11 @@ class AsyncUtil:
         """Deprecated: Use queue_lease."""
         return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> QueueDead:
-        return _read_queue_dead(await self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)], True))
+    async def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int, bytes: int | None = None) -> QueueDead:
+        return _read_queue_dead(await self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n), *_up_to(("bytes", bytes, "0"))], True))
 
-    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> _AsyncGenerator[QueueDead, None]:
-        return _watch_async(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
+    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int, bytes: int | None = None) -> _AsyncGenerator[QueueDead, None]:
+        return _watch_async(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n), *_up_to(("bytes", bytes, "0"))])
 
     async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: float | timedelta) -> QueueExtend:
         return _read_queue_extend(await self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
@@ -3836,7 +3916,7 @@ version = "0.8.0"
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
     "lock": (
-        ("barrier_arrive", "fairlock_acquire", "fairlock_cancel", "fairlock_release", "fence_check", "fenced_set", "latch_down", "latch_init", "latch_wait", "leader_campaign", "leader_resign", "lock_acquire", "lock_acquire_many", "lock_extend", "lock_extend_many", "lock_force", "lock_inspect", "lock_release", "lock_release_many", "rlock_acquire", "rlock_extend", "rlock_release", "rwlock_extend", "rwlock_read", "rwlock_release", "rwlock_write", "sem_acquire", "sem_inspect", "sem_refresh", "sem_release"),
+        ("barrier_arrive", "fairlock_acquire", "fairlock_cancel", "fairlock_release", "fence_check", "fenced_set", "latch_down", "latch_init", "latch_wait", "leader_campaign", "leader_resign", "lock_acquire", "lock_acquire_many", "lock_extend", "lock_extend_many", "lock_force", "lock_holders", "lock_inspect", "lock_release", "lock_release_many", "rlock_acquire", "rlock_extend", "rlock_release", "rwlock_extend", "rwlock_read", "rwlock_release", "rwlock_write", "sem_acquire", "sem_inspect", "sem_refresh", "sem_release"),
         """#!lua name=lock
 -- @library lock
 -- @purpose Mutexes, reentrant, read-write and fair locks, semaphores, leader election, fencing.
@@ -4908,6 +4988,81 @@ redis.call('SET', lock, token, 'PX', int(ttl))
 protect(lock)
 wake(KEYS[3], lock)
 return {number, owner or ''}
+end),
+}
+
+-- @name lock_holders
+-- @purpose List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.
+-- @key lock (any) the first key of that kind's functions
+-- @key [other] (any) the writer key of a read-write lock, which requires it; the weights of a semaphore, if it has them
+-- @arg kind (reentrant|fair|rw|semaphore|leader) the kind of lock
+-- @arg [offset=0] (count) holders to skip
+-- @arg [count=100] (count) most to list, 1 to 1000
+-- @reply nil the key holds something else
+-- @reply total (count) holders whose time has not run out
+-- @reply holders[].id (string) names the holder; the earliest expiry comes first, and a writer last
+-- @reply holders[].ttl (ms) until its hold ends, -1 = never
+-- @reply holders[].count (count) its permits, or the hold count of a reentrant lock; otherwise 1
+-- @reply holders[].fence (integer) of a fair lock, or the leader's epoch; otherwise 0
+-- @reply holders[].detail (string) read or write, or the leader's metadata; otherwise \"\"
+-- @complexity O(log N + count) with N holders
+-- @flags no-writes
+-- @since 0.8.0
+-- @example FCALL_RO lock_holders 2 sem:{db} sem:{db}:weights semaphore 0 100
+redis.register_function{
+  function_name = 'lock_holders',
+  description = \"List the current holders of a reentrant, fair or read-write lock, a semaphore or an election.\",
+  flags = {'no-writes'},
+  callback = part('lock_holders', function(KEYS, ARGV)
+if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lock_holders numkeys lock [other] kind [offset] [count]') end
+
+local lock, other, kind = KEYS[1], KEYS[2], ARGV[1]
+local offset, count = whole(ARGV[2] or 0, 0, 1000000000), whole(ARGV[3] or 100, 1, MAX_BATCH)
+local shared = kind == 'rw' or kind == 'semaphore'
+local bad = needs(shared or kind == 'reentrant' or kind == 'fair' or kind == 'leader',
+    'kind must be reentrant, fair, rw, semaphore or leader')
+  or needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(count, 'count must be a whole number from 1 to 1000')
+  or needs(other or kind ~= 'rw', 'keys: readers writer')
+if bad then return bad end
+
+local reply = {0}
+local function add(id, ttl, holds, fence, detail)
+  local n = #reply
+  reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4], reply[n + 5] = id, ttl, holds, fence, detail
+end
+
+if not shared then
+  local ttl, id, holds, fence, meta = redis.call('PTTL', lock), nil, 1, 0, ''
+  if ttl == -2 then return reply end
+  if kind == 'fair' then
+    id, fence = holder(lock)
+    if fence == 0 then return false end
+  elseif kind == 'reentrant' then
+    id, holds = unpack(redis.call('HMGET', lock, 'owner', 'count'))
+  else
+    id, fence, meta = unpack(redis.call('HMGET', lock, 'id', 'epoch', 'meta'))
+  end
+  if not (id and tonumber(holds) and tonumber(fence) and meta) then return false end
+  reply[1] = 1
+  if offset == 0 then add(id, ttl, tonumber(holds), tonumber(fence), meta) end
+  return reply
+end
+
+local now = now_ms()
+local live = redis.call('ZCOUNT', lock, '(' .. int(now), '+inf')
+if live == 0 and redis.call('PTTL', lock) == -1 then return false end
+local writer = kind == 'rw' and redis.call('GET', other)
+reply[1] = writer and live + 1 or live
+local first = redis.call('ZCARD', lock) - live + offset
+local rows = redis.call('ZRANGE', lock, int(first), int(first + count - 1), 'WITHSCORES')
+for i = 1, #rows, 2 do
+  local weight = kind == 'semaphore' and other and tonumber(redis.call('HGET', other, rows[i])) or 1
+  add(rows[i], rows[i + 1] - now, weight, 0, kind == 'rw' and 'read' or '')
+end
+if writer and offset <= live and live < offset + count then
+  add(writer, redis.call('PTTL', other), 1, 0, 'write')
+end
+return reply
 end),
 }
 
@@ -8818,7 +8973,7 @@ redis.register_function{
 """,
     ),
     "session": (
-        ("sess_count", "sess_create", "sess_destroy", "sess_destroy_all", "sess_flash_pop", "sess_flash_put", "sess_get", "sess_list", "sess_read", "sess_replace", "sess_retire", "sess_rotate", "sess_touch", "sess_update"),
+        ("sess_count", "sess_create", "sess_destroy", "sess_destroy_all", "sess_flash_pop", "sess_flash_put", "sess_get", "sess_inspect", "sess_list", "sess_read", "sess_replace", "sess_retire", "sess_rotate", "sess_touch", "sess_update"),
         """#!lua name=session
 -- @library session
 -- @purpose Sessions with absolute and idle expiry, a cap per user, compare-and-set, rotation.
@@ -8903,6 +9058,21 @@ end
 
 local function sid_of(member)
   return string.sub(member, CREATED + 1)
+end
+
+-- created_of returns nil for a text that is no member of an index.
+local function created_of(member)
+  return string.find(member, ':', 1, true) == CREATED and tonumber(string.sub(member, 1, CREATED - 1)) or nil
+end
+
+-- add_sessions appends the id, expiry and creation of up to n sessions from offset on, latest expiry first.
+local function add_sessions(reply, idx, offset, n)
+  local rows = n > 0 and redis.call('ZREVRANGE', idx, int(offset), int(offset + n - 1), 'WITHSCORES') or {}
+  for i = 1, #rows, 2 do
+    local at = #reply
+    reply[at + 1], reply[at + 2], reply[at + 3] = sid_of(rows[i]), tonumber(rows[i + 1]), created_of(rows[i]) or 0
+  end
+  return reply
 end
 
 -- open_session reads a session's own fields: a table, or nil if it is not there or has expired.
@@ -9285,6 +9455,46 @@ return session_reply(sess, idx, open_session(sess, idx, now), touch, now)
 end),
 }
 
+-- @name sess_inspect
+-- @purpose Count and list a user's active sessions without writing, latest expiry first.
+-- @key idx (zset) the user's index
+-- @key [sess] (hash) a session: only this one is counted and listed
+-- @arg [offset=0] (count) sessions to skip
+-- @arg [count=100] (count) most to list, 1 to 1000
+-- @reply nil the key is no index of sessions
+-- @reply total (count) active sessions
+-- @reply sessions[].sid (string) its id
+-- @reply sessions[].expires_at (ms) since 1970
+-- @reply sessions[].created (ms) since 1970
+-- @complexity O(log N + count) with N sessions
+-- @flags no-writes
+-- @since 0.8.0
+-- @example FCALL_RO sess_inspect 1 sess:{u7}:idx 0 100
+redis.register_function{
+  function_name = 'sess_inspect',
+  description = \"Count and list a user's active sessions without writing, latest expiry first.\",
+  flags = {'no-writes'},
+  callback = part('sess_inspect', function(KEYS, ARGV)
+if #KEYS < 1 or #KEYS > 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_inspect numkeys idx [sess] [offset] [count]') end
+
+local idx, sess = KEYS[1], KEYS[2]
+local offset, count = whole(ARGV[1] or 0, 0, 1000000000), whole(ARGV[2] or 100, 1, MAX_BATCH)
+local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000')
+  or needs(count, 'count must be a whole number from 1 to 1000')
+if bad then return bad end
+
+local now, newest = now_ms(), redis.call('ZRANGE', idx, -1, -1)[1]
+if newest and not created_of(newest) then return false end
+if sess then
+  local s = open_session(sess, idx, now)
+  if not s then return {0} end
+  return offset == 0 and {1, sid_of(s.member), s.expires, s.created} or {1}
+end
+local live = redis.call('ZCOUNT', idx, '(' .. int(now), '+inf')
+return add_sessions({live}, idx, offset, math.min(count, live - offset))
+end),
+}
+
 -- @name sess_list
 -- @purpose List a user's active sessions, latest expiry first, and remove expired ones from the index.
 -- @key idx (zset) the user's index
@@ -9309,13 +9519,7 @@ local bad = needs(limit, 'limit must be a whole number from 1 to 1000')
 if bad then return bad end
 
 prune_index(idx, now_ms())
-local rows, reply = redis.call('ZREVRANGE', idx, 0, int(limit - 1), 'WITHSCORES'), {}
-for i = 1, #rows, 2 do
-  reply[#reply + 1] = sid_of(rows[i])
-  reply[#reply + 1] = tonumber(rows[i + 1])
-  reply[#reply + 1] = tonumber(string.sub(rows[i], 1, CREATED - 1))
-end
-return reply
+return add_sessions({}, idx, 0, limit)
 end),
 }
 
@@ -11888,6 +12092,7 @@ end),
 -- @key dead (zset) jobs with no tries left, no TTL
 -- @arg offset (count) how many to skip
 -- @arg n (count) how many, 1 to 100
+-- @arg [bytes=0] (count) the most to return of each payload; 0 = all of it
 -- @reply jobs[].id (string) the job's id
 -- @reply jobs[].payload (string) what was enqueued; empty if body was deleted
 -- @reply jobs[].tries (count) how often it was tried
@@ -11901,10 +12106,12 @@ redis.register_function{
   description = \"List the dead jobs of a queue, oldest first.\",
   flags = {'no-writes'},
   callback = part('queue_dead', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n') end
+if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n [bytes]') end
 
 local offset, n = whole(ARGV[1], 0, 1000000000), whole(ARGV[2], 1, 100)
+local bytes = whole(ARGV[3] or 0, 0, 1000000000)
 local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(n, 'n must be a whole number from 1 to 100')
+  or needs(bytes, 'bytes must be a whole number from 0 to 1000000000')
 if bad then return bad end
 
 local q, reply = open_queue(KEYS), {}
@@ -11913,7 +12120,8 @@ for i = 1, #rows, 2 do
   local id, at = rows[i], #reply
   local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
   local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
-  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, math.floor(rows[i + 1])
+  local payload = b[1] and bytes > 0 and string.sub(b[1], 1, bytes) or b[1] or ''
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, payload, made, math.floor(rows[i + 1])
 end
 return reply
 end),
