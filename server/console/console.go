@@ -79,6 +79,7 @@ func (c *Console) handlers() map[string]http.HandlerFunc {
 		"POST /console/header":   c.with(c.header),
 		"POST /console/breaking": c.with(c.breaking),
 		"GET /console/history":   c.with(c.showHistory),
+		"GET /console/patterns":  c.with(c.patterns),
 		"GET /console/live":      c.with(c.live),
 	}
 }

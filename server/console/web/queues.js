@@ -1,49 +1,35 @@
-// The queues of the pattern library, and their dead jobs.
+// The dead jobs of queues.
 
-import {run, one, session} from './api.js';
-import {h, toast} from './dom.js';
+import {toBytes} from './api.js';
 import {show} from './text.js';
-import {table} from './table.js';
-import {number, clock} from './format.js';
+import {clock} from './format.js';
+import {look, rowsOf, firstKeys} from './patterns.js';
+import {retry} from './actions.js';
 
-const parts = ['ready', 'delayed', 'leased', 'body', 'dead'];
+/**
+ * @typedef {import('./patterns.js').Structure} Structure
+ * @typedef {{queue: Structure, id: string, payload: string, tries: number, died: number}} Job its payload is ready to be shown
+ */
 
-/** @type {(db: number, name: (key: string) => string) => {element: HTMLElement, load: (bodies: string[]) => Promise<void>}} */
-export function queues(db, name) {
-  /** @type {(name: string, title: string) => object} */
-  const count = (name, title) => ({name, title, number: true, cell: (/** @type {any} */ q) => number(q[name])});
-  const list = table(/** @type {any} */ ({id: 'queues-', search: 'Filter queues', sort: '-dead', empty: 'None found.', columns: [
-    {name: 'queue', title: 'Queue'}, count('ready', 'Waiting'), count('delayed', 'Delayed'), count('leased', 'Leased'), count('dead', 'Dead')]}));
-  const dead = table(/** @type {any} */ ({id: 'dead-', search: 'Filter dead jobs', sort: '-at', columns: [
-    {name: 'id', title: 'Dead job', cell: (/** @type {any} */ j) => show(j.id)}, {name: 'queue', title: 'Queue'},
-    {name: 'at', title: 'Failed at', number: true, cell: (/** @type {any} */ j) => clock(j.at, true)},
-    {name: 'act', title: '', cell: (/** @type {any} */ j) => !session.readOnly && h('button', {onclick: () => retry(j)}, 'Retry')}]}));
-  let known = [''];
-  dead.element.hidden = true;
-
-  /** @param {{id: string, keys: string[]}} job */
-  async function retry({id, keys}) {
-    try {
-      toast(show(id) + (await one(['FCALL', 'queue_retry', 6, ...keys, keys[3].slice(0, -4) + 'wake', id, 1], db) ? ' is queued for one more try.' : ' is no longer dead.'));
-      await load(known);
-    } catch (e) {
-      toast(/** @type {Error} */ (e).message, {bad: true});
-    }
-  }
-
-  /** @param {string[]} bodies the key that holds the payloads, of each queue */
-  async function load(bodies) {
-    const all = (known = bodies).map(body => ({queue: show(name(body)), keys: parts.map(p => body.slice(0, -4) + p)}));
-    const replies = await run(all.flatMap(q => q.keys.map((k, i) => i === 3 ? ['ZRANGE', q.keys[4], 0, 99, 'REV', 'WITHSCORES'] : ['ZCARD', k])), db);
-    /** @type {object[]} */
-    const jobs = [];
-    list.show(all.map((q, i) => {
-      const [ready, delayed, leased, newest, dead] = replies.slice(5 * i, 5 * i + 5).map((/** @type {unknown} */ r) => r instanceof Error ? null : r);
-      for (let j = 0; j < newest?.length; j += 2) jobs.push({...q, id: newest[j], at: Number(newest[j + 1])});
-      return {...q, ready, delayed, leased, dead};
-    }));
-    dead.show(jobs);
-    dead.element.hidden = !jobs.length;
-  }
-  return {element: h('div', {id: 'queues'}, h('h2', {}, 'Queues'), h('div', 'pair', list.element, dead.element)), load};
+/**
+ * deadJobs returns a page of a queue's dead jobs, the newest first.
+ * @param {import('./patterns.js').Call} call @param {Structure} queue @param {number} dead how many it has
+ * @param {import('./patterns.js').Page} page of up to 100
+ * @param {number} bytes of a payload. One that is longer says so
+ * @returns {Promise<Job[]>}
+ */
+export async function deadJobs(call, queue, dead, {offset, count}, bytes) {
+  const n = Math.min(count, dead - offset);
+  const reply = n > 0 ? await look(call, 'queue_dead', firstKeys(queue, 5), dead - offset - n, n, bytes + 1) : [];
+  /** @param {string} text */
+  const shown = text => toBytes(text).length > bytes ? show(text.slice(0, bytes)) + ' … (cut)' : show(text);
+  return rowsOf(reply, 'id', 'payload', 'tries', 'died').reverse().map(job => ({...job, queue, payload: shown(job.payload)}));
 }
+
+/** @param {import('./actions.js').Place} place @returns {any[]} */
+export const deadColumns = place => [
+  {name: 'id', title: 'Dead job', class: 'key', cell: (/** @type {Job} */ j) => show(j.id)},
+  {name: 'payload', title: 'Payload', class: 'value'},
+  {name: 'tries', title: 'Tries', number: true},
+  {name: 'died', title: 'Failed at', number: true, cell: (/** @type {Job} */ j) => clock(j.died, true)},
+  {name: 'act', title: 'Actions', cell: (/** @type {Job} */ j) => retry(place, j.queue, j.id)}];

@@ -1,118 +1,211 @@
-// The pattern library's data, found by key names.
+// The Patterns view: the bundled structures that a scan of the keys finds.
 
-import {run, Reply} from './api.js';
-import {h, attempt, poll, thead} from './dom.js';
-import {show} from './text.js';
-import {link, where, setParameter} from './route.js';
-import {number, seconds, percent, clock} from './format.js';
-import {queues} from './queues.js';
+import {Reply} from './api.js';
+import {h, note} from './dom.js';
+import {show, prose} from './text.js';
+import {table} from './table.js';
+import {refreshing} from './refresh.js';
+import {link, where} from './route.js';
+import {percent, clock, none} from './format.js';
+import {recognizer, batching, read, identify, refusal} from './patterns.js';
+import {deadJobs, deadColumns} from './queues.js';
+import {exact, left, remaining, holdOf, ruleField} from './figures.js';
 
-const most = 200;     // keys of each use that are read
-const budget = 2e6;   // keys scanned before the user is asked to continue
+const interval = 5000; // ms between refreshes
+const budget = 2e6;    // keys that are scanned at full speed, at first and on request
+const pace = 5000;     // keys that a later refresh scans for new structures
+const most = 1000;     // structures that a card reads
+const mostHolders = 20, mostDead = 500, payloadBytes = 200;
 
-// name strips a key's affixes and braces.
-const name = key => key.replace(/(^|:)(r?lock|rl|lb|sess|cache|q):/, '$1').replace(/[{}]/g, '').replace(/:(idx|stats|body)$/, '');
-const left = ms => ms < 0 ? 'no expiry' : seconds(Math.ceil(ms / 1000));
-const keyCell = (k, db) => h('td', {}, h('a', {class: 'key', href: link('keys', db, k.key)}, show(name(k.key))));
-const value = (text, kind) => h('td', kind, text);
-const gauge = (share, text) => {
-  const bar = h('i', share > .8 ? 'bar full' : 'bar');
+/**
+ * @typedef {import('./patterns.js').Structure} Structure
+ * @typedef {import('./patterns.js').Call} Call
+ * @typedef {{id: string, title: string, kinds: string[], sort: string, columns: any[], count?: number, rows?: (state: any) => any[]}} Use
+ */
+
+/** @type {(name: string, title: string, cell?: (row: any) => unknown, value?: (row: any) => unknown) => object} */
+const figure = (name, title, cell = row => exact(row[name]), value) => ({name, title, number: true, cell, value});
+
+/** @type {(share: number, text: string, alarming: boolean) => unknown[]} */
+function gauge(share, text, alarming) {
+  const bar = h('i', alarming ? 'bar full' : 'bar');
   bar.style.width = 100 * Math.min(1, share) + '%';
-  return h('td', 'number share', text, bar);
-};
-
-// A use has a pattern for its keys and a way to ask for each key's facts. order puts what is worth a look first.
-const uses = [
-  {id: 'locks', title: 'Locks held', pattern: /(^|:)((r?lock|fair|rw|sem|leader|mutex):\{[^}]*\}(:writer|:readers)?|lock:\{[^}]*\}:(?!fence$).*)$/, heads: ['Lock', 'Held by', 'Expires in'],
-    ask: k => k.type === 'string' ? ['GETRANGE', k.key, 0, 200] : k.type === 'zset' ? ['ZRANGE', k.key, 0, 4] : ['HRANDFIELD', k.key, 3],
-    order: k => -k.ttl, row: (k, db) => h('tr', {}, keyCell(k, db), value([].concat(k.facts).map(show).join(', ') || 'nobody', 'value'), value(left(k.ttl), 'number'))},
-  {id: 'limits', title: 'Limits', pattern: /(^|:)(rl|limit|ratelimit):([^:{]+:\w+:)?\{[^}]*\}$/, heads: ['Limit', 'Remaining', 'Resets in'],
-    ask: k => rule(k.key) ? ['FCALL_RO', 'rl_peek', 1, k.key, ...rule(k.key)] : ['EXISTS', k.key],
-    order: k => Array.isArray(k.facts) ? k.facts[2] / k.facts[1] : -k.ttl,
-    row: (k, db) => h('tr', {}, keyCell(k, db), Array.isArray(k.facts) ? gauge(1 - k.facts[2] / k.facts[1], k.facts[2] > 0 ? `${number(k.facts[2])} of ${number(k.facts[1])}` : 'none') : value('–', 'number'),
-      value(left(Array.isArray(k.facts) ? k.facts[4] : k.ttl), 'number'))},
-  {id: 'boards', title: 'Boards', pattern: /(^(board|leaderboard)|(^|:)lb):.*(?<!:info|:scores)$/, type: 'zset', heads: ['Board', 'Top member', 'Members'],
-    ask: k => ['ZRANGE', k.key, 0, 0, 'REV', 'WITHSCORES'], count: k => ['ZCARD', k.key], order: k => -k.count,
-    row: (k, db) => h('tr', {}, keyCell(k, db), value(`${show(k.facts[0])} ${k.facts[1]}`, 'value'), value(number(k.count), 'number'))},
-  {id: 'sessions', title: 'Sessions by user', pattern: /(^|:)sess\w*:([^:{]+:)?\{[^}]*\}(:idx)?$/, type: 'zset', heads: ['User', 'Last expiry', 'Sessions'],
-    ask: k => ['ZRANGE', k.key, 0, 0, 'REV', 'WITHSCORES'], count: k => ['ZCOUNT', k.key, Date.now(), '+inf'], order: k => -k.count,
-    row: (k, db) => h('tr', {}, keyCell(k, db), value(clock(Number(k.facts[1]))), value(number(k.count), 'number'))},
-  {id: 'caches', title: 'Caches', pattern: /^.*:stats$/, type: 'hash', heads: ['Cache', 'Hits', 'Reads'],
-    ask: k => ['HMGET', k.key, 'hit', 'stale', 'negative', 'miss', 'wait'], order: k => -total(k),
-    row: (k, db) => h('tr', {}, keyCell(k, db), gauge(hits(k), percent(hits(k))), value(number(total(k)), 'number'))},
-];
-const total = k => k.facts.reduce((sum, n) => sum + Number(n ?? 0), 0);
-const hits = k => total(k) ? k.facts.slice(0, 3).reduce((sum, n) => sum + Number(n ?? 0), 0) / total(k) : 0;
-
-// rule is what limits are measured by, as rl_peek takes it. Keys do not have it: whoever calls the function does.
-// A rule for a named limiter begins with the name, and semicolons separate rules.
-function rule(key) {
-  const [, name, algorithm] = /rl:([^:{]+):(\w+):\{/.exec(key) ?? [];
-  const rules = where().parameters.rule?.split(';').map(r => r.trim().split(/\s+/)) ?? [];
-  return name ? rules.find(r => r[0].replace(/[%:{}]/g, encodeURIComponent) === name && r[1] === algorithm)?.slice(1) : rules.find(r => r[1] && !isNaN(r[1]));
+  return [text, bar];
 }
 
-export function open(main, [db = '0']) {
-  const result = h('div'), state = h('span', {class: 'count', role: 'status'}), boxes = {};
-  const on = h('button', {onclick: () => attempt(result, search)}, 'Scan more');
-  const field = h('input', {value: where().parameters.rule ?? '', placeholder: 'such as api gcra 15 30 60000', 'aria-label': 'Rate-limit rule', spellcheck: 'false',
-    onchange: () => { setParameter('rule', field.value.trim()); attempt(result, read); }});
-  const found = Object.fromEntries(uses.map(u => [u.id, new Set()]));
-  const jobs = queues(Number(db), name), bodies = new Set();
-  let cursor = '0', seen = 0, complete = false, closed = false;
+/** @param {{limit?: number, remaining: number}} r */
+const used = r => r.limit ? 1 - r.remaining / r.limit : -1;
 
-  main.append(h('h1', {}, 'Patterns'), h('p', 'tools', state, on), result, jobs.element, h('div', {class: 'cards', hidden: true}, uses.map(u => {
-    boxes[u.id] = h('tbody');
-    return h('section', {id: u.id}, h('h2', {}, u.title), u.id === 'limits' && h('label', {}, 'Name, algorithm and parameters, as for rl_peek', field),
-      h('div', 'scroll', h('table', {}, thead(u.heads, (i, t) => i === 2 || t === 'Remaining' || t === 'Hits'), boxes[u.id])));
-  })));
+/** @param {number} db @returns {Use[]} */
+function usesOf(db) {
+  /** @type {(title: string, role?: string) => object} */
+  const named = (title, role) => ({name: 'name', title, value: (/** @type {any} */ r) => r.s.name, cell: (/** @type {any} */ r) => {
+    const {rule} = where().parameters, query = rule && r.s.kind === 'limit' ? '?' + new URLSearchParams({rule}) : '';
+    return h('a', {class: 'key', href: link('keys', db, role && r.total ? r.s.keys[role] : r.s.key) + query}, show(r.s.name));
+  }});
+  return [
+    {id: 'queues', title: 'Queues', kinds: ['queue'], sort: '-dead', columns: [named('Queue'), figure('waiting', 'Waiting'),
+      figure('delayed', 'Delayed'), figure('leased', 'Leased'), figure('dead', 'Dead')]},
+    {id: 'locks', title: 'Locks held', kinds: ['mutex', 'reentrant', 'fair', 'rw', 'semaphore', 'leader'], sort: '-ttl', count: mostHolders,
+      rows: state => state.rows, columns: [named('Lock'),
+        {name: 'id', title: 'Held by', class: 'value', cell: (/** @type {any} */ r) => show(r.id)},
+        {name: 'kind', title: 'Kind', value: (/** @type {any} */ r) => holdOf(r.s.kind, r)},
+        figure('ttl', 'Expires in', r => left(r.ttl), r => r.ttl < 0 ? Infinity : r.ttl)]},
+    {id: 'limits', title: 'Limits', kinds: ['limit'], sort: '-used', columns: [named('Limit'),
+      figure('used', 'Remaining', r => r.limit ? gauge(used(r), remaining(r), used(r) > .8) : none, used),
+      figure('reset', 'Resets in', r => left(r.reset))]},
+    {id: 'boards', title: 'Boards', kinds: ['board'], sort: '-total', rows: state => [{...state, ...state.rows[0]}],
+      columns: [named('Board', 'board'),
+        {name: 'member', title: 'Top member', class: 'value', cell: (/** @type {any} */ r) => r.total ? show(r.member) : none},
+        figure('score', 'Score', r => r.score ?? none, r => parseFloat(r.score?.replace('inf', 'Infinity')) || 0),
+        figure('total', 'Members')]},
+    {id: 'sessions', title: 'Sessions by user', kinds: ['sessions'], sort: '-total', rows: state => [{...state, ...state.rows[0]}],
+      columns: [named('User'), figure('expires', 'Last expiry', r => clock(r.expires)), figure('total', 'Sessions')]},
+    {id: 'caches', title: 'Caches', kinds: ['cache'], sort: '-reads',
+      columns: [named('Cache'), figure('share', 'Hits', r => gauge(r.share, percent(r.share), false)), figure('reads', 'Reads')]},
+  ];
+}
 
-  // Sorted sets are listed separately, so that other keys with such names cannot crowd them out.
-  async function search() {
-    const end = seen + budget, [size] = await run([['DBSIZE']], Number(db));
-    let next = performance.now() + 1000;
-    on.disabled = true;
-    do {
-      const scan = ['SCAN', cursor, 'COUNT', 250], [reply, sorted] = await run([scan, [...scan, 'TYPE', 'zset']], Number(db));
-      if (closed) return;
-      if (reply instanceof Reply) throw reply;
-      cursor = reply[0];
-      seen += reply[1].length;
-      complete = cursor === '0';
-      for (const u of uses) for (const key of (u.type === 'zset' ? sorted : reply)[1]) if (found[u.id].size < most && u.pattern.test(key)) found[u.id].add(key);
-      for (const key of reply[1]) if (bodies.size < most && /(^|:)q:\{[^}]*\}:body$/.test(key)) bodies.add(key);
-      state.textContent = complete ? `All ${number(size)} keys were scanned.` : `The first ${number(Math.min(seen, size))} of ${number(size)} keys were scanned.`;
-      if (performance.now() > next) {
-        await read();
-        next = performance.now() + 1000;
-      }
-    } while (!complete && seen < end);
-    on.hidden = complete;
-    on.disabled = false;
-    await read();
+/** A Card keeps the structures of one use, and shows them in a table. */
+class Card {
+  /** What the scan has found. A state is null while its structure is absent. @type {Map<string, {s: Structure, state: any}>} */
+  known = new Map();
+  /** What was left out, by cause: in the scan that is running, and in the last one that ended. */
+  gaps = {running: new Map(), ended: new Map()};
+
+  /** @param {Use} use @param {Call} call @param {Node} [tools] */
+  constructor(use, call, tools) {
+    this.use = use;
+    this.call = call;
+    this.page = {offset: 0, count: use.count ?? 1};
+    this.notes = h('div');
+    this.table = table(/** @type {any} */ ({id: use.id + '-', search: `Filter ${use.id}`, sort: use.sort, empty: 'None found.',
+      columns: use.columns, key: (/** @type {any} */ r) => JSON.stringify([r.s.stem, r.id, r.detail])}));
+    this.element = h('div', {id: use.id}, h('h2', {}, use.title), tools, this.notes, this.table.element);
   }
 
-  // read fetches each key's type, then its facts.
-  async function read() {
-    const none = complete ? 'None.' : 'None found so far.', ready = complete || seen > 5e4;
-    await jobs.load([...bodies]);
-    for (const u of uses) {
-      const keys = [...found[u.id]].map(key => ({key}));
-      const first = await run(keys.flatMap(k => [['TYPE', k.key], ['PTTL', k.key]]), Number(db));
-      keys.forEach((k, i) => { k.type = first[2 * i]; k.ttl = first[2 * i + 1]; });
-      const there = keys.filter(k => k.type !== 'none' && !(k.type instanceof Reply) && (!u.type || k.type === u.type));
-      const second = await run(there.flatMap(k => [u.ask(k), u.count?.(k) ?? ['EXISTS', k.key]]), Number(db));
-      if (closed) return;
-      there.forEach((k, i) => { k.facts = second[2 * i]; k.count = second[2 * i + 1]; });
-      const rows = there.filter(k => k.facts != null && !(k.facts instanceof Reply)).sort((a, b) => u.order(a) - u.order(b));
-      const refused = there.find(k => k.facts instanceof Reply);
-      boxes[u.id].replaceChildren(...rows.slice(0, 50).map(k => u.row(k, db)));
-      if (!rows.length) boxes[u.id].append(h('tr', {}, h('td', {class: 'empty', colspan: 3}, refused ? refused.facts.message : none)));
+  /** state returns null if the structure is absent or refused. @param {typeof read} reader @param {Structure} s */
+  async state(reader, s) {
+    try {
+      const state = await reader(this.call, s, this.page);
+      return state?.rows?.length === 0 && s.kind !== 'board' ? null : state;
+    } catch (e) {
+      if (!(e instanceof Reply)) throw e;
+      if (!s.loose || e.cause) this.gaps.running.set('refused', `Some are not shown. ${prose(refusal(e))}`);
+      return null;
     }
-    if (ready) main.lastChild.hidden = false; // the cards would jump while they fill
   }
 
-  attempt(result, search);
-  const stop = poll(5000, () => attempt(result, read));
-  return () => { closed = true; stop(); };
+  /** @param {Structure} s */
+  async consider(s) {
+    if (this.known.get(s.stem)?.state || this.known.size >= most && this.gaps.running.has('full')) return;
+    const state = await this.state(identify, s);
+    if (!state) return;
+    if (this.known.size < most || this.known.has(s.stem)) this.known.set(s.stem, {s, state});
+    else this.gaps.running.set('full', `There are more than the ${exact(most)} that are read here. Find the others under Keys.`);
+  }
+
+  async update() {
+    await Promise.all([...this.known.values()].map(async entry => { entry.state = await this.state(read, entry.s); }));
+    if (this.known.size >= most) this.forgetAbsent();
+  }
+
+  // An absent structure is kept until the scan ends, so that a lock is still known when it is taken again.
+  forgetAbsent() {
+    for (const [stem, {state}] of this.known) if (!state) this.known.delete(stem);
+  }
+
+  endScan() {
+    this.forgetAbsent();
+    this.gaps = {running: new Map(), ended: this.gaps.running};
+  }
+
+  present() { return [...this.known.values()].filter(entry => entry.state); }
+
+  draw() {
+    const present = this.present(), gaps = new Map([...this.gaps.ended, ...this.gaps.running]);
+    for (const {state} of present) {
+      if (state.problem) gaps.set('rule', prose(state.problem));
+      if (state.total > (this.use.count ?? Infinity)) gaps.set('rows', `Up to ${mostHolders} holders of each are shown here.`);
+    }
+    this.notes.replaceChildren(...[...gaps].map(([cause, text]) => note(text, cause === 'refused' || cause === 'rule')));
+    this.table.show(present.flatMap(({s, state}) => (this.use.rows?.(state) ?? [state]).map(row => ({...row, s}))));
+  }
+}
+
+/** deadList shows the newest dead jobs of all queues. @param {import('./actions.js').Place} place @param {Call} call */
+function deadList(place, call) {
+  const [id, ...others] = deadColumns(place), notes = h('div');
+  const list = table(/** @type {any} */ ({id: 'dead-', search: 'Filter dead jobs', sort: '-died', empty: 'None found.',
+    key: (/** @type {any} */ j) => JSON.stringify([j.queue.stem, j.id]),
+    columns: [id, {name: 'queue', title: 'Queue', class: 'key', value: (/** @type {any} */ j) => show(j.queue.name)}, ...others]}));
+  /** @param {{s: Structure, state: any}[]} queues */
+  async function load(queues) {
+    const failing = queues.filter(q => q.state.dead > 0), count = Math.min(100, Math.ceil(mostDead / failing.length));
+    const total = failing.reduce((sum, q) => sum + q.state.dead, 0);
+    let refused = '';
+    const jobs = (await Promise.all(failing.map(q => deadJobs(call, q.s, q.state.dead, {offset: 0, count}, payloadBytes).catch(e => {
+      if (!(e instanceof Reply)) throw e;
+      refused = prose(refusal(e));
+      return [];
+    })))).flat();
+    notes.replaceChildren(refused ? note(refused, true) : failing.some(q => q.state.dead > count)
+      ? note(`The newest ${exact(jobs.length)} of ${exact(total)} are shown. A queue's page has all.`) : '');
+    list.show(jobs);
+  }
+  return {element: h('div', {id: 'dead'}, h('h2', {}, 'Dead jobs'), notes, list.element), load};
+}
+
+/** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
+export function open(main, [number = '0']) {
+  const db = Number(number), call = batching(db), result = h('div'), status = h('span', {class: 'count', role: 'status'});
+  let cursor = '0', seen = 0, hurry = budget, updatedAt = 0, closed = false;
+  /** The last scan that ended. @type {{keys: number, at: number} | undefined} */
+  let ended;
+  const reload = () => { updatedAt = 0; return view.refresh(); };
+  const more = h('button', {hidden: true, onclick: () => { hurry = budget; return reload(); }}, 'Scan more');
+  const cards = usesOf(db).map(use => new Card(use, call, use.id === 'limits' ? ruleField(reload) : undefined));
+  const cardOf = Object.fromEntries(cards.flatMap(card => card.use.kinds.map(kind => [kind, card])));
+  const dead = deadList({db, result, reload}, call);
+  const grid = h('div', {class: 'pair uses', hidden: true}, cards.map(card => card.element), dead.element);
+  main.append(h('h1', {}, 'Patterns'), h('p', 'tools', status, more), result, grid);
+
+  // scan continues for a second at most, so that the figures stay current.
+  async function scan() {
+    const recognize = await recognizer(true), until = performance.now() + 1000, from = seen;
+    do {
+      const [next, keys] = await call('SCAN', cursor, 'COUNT', 250);
+      await Promise.all(keys.flatMap(recognize).map((/** @type {Structure} */ s) => cardOf[s.kind].consider(s)));
+      [cursor, seen, hurry] = [next, seen + keys.length, Math.max(0, hurry - keys.length)];
+    } while (cursor !== '0' && !closed && seen - from < pace + hurry && performance.now() < until);
+    if (cursor !== '0') return;
+    [ended, seen, hurry] = [{keys: seen, at: Date.now()}, 0, 0];
+    for (const card of cards) card.endScan();
+  }
+
+  /** @param {number} size */
+  function progress(size) {
+    const some = `${exact(Math.min(seen, size))} of ${exact(size)}`;
+    if (!ended) return `The first ${some} keys were scanned.`;
+    const all = `All ${exact(ended.keys)} keys were scanned`;
+    return cursor === '0' ? `${all}.` : `${all} by ${clock(ended.at, true)}. The next scan is at ${some}.`;
+  }
+
+  async function load() {
+    const size = await call('DBSIZE');
+    if (!hurry || Date.now() - updatedAt >= interval) {
+      updatedAt = Date.now();
+      await Promise.all(cards.map(card => card.update()));
+    }
+    await scan();
+    await dead.load(cardOf.queue.present());
+    for (const card of cards) card.draw();
+    status.textContent = progress(size);
+    more.hidden = cursor === '0' || hurry > 0;
+    grid.hidden = false;
+    if (hurry) view.refresh();
+  }
+
+  const view = refreshing(result, interval, load);
+  return () => { closed = true; view.close(); };
 }
