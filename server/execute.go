@@ -167,6 +167,9 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 	if !s.table.Repeats(spec, x.Args[0]) { // most connections send the same command many times in a row
 		spec, err = s.table.Resolve(x.Args)
 	}
+	if err != nil && c.sendsGuarded(x.Args[0]) {
+		spec, err = s.specs.guarded, nil
+	}
 	if err != nil {
 		switch {
 		case c.request != nil && len(x.Args[0]) == 0: // rest.End

@@ -143,6 +143,7 @@ type special struct {
 	flushall, flushdb                              *command.Spec
 	clientList, clientKill                         *command.Spec
 	clientPause, clientUnpause                     *command.Spec
+	guarded                                        *command.Spec // not in the table
 
 	modes map[*command.Spec]bool // see modeCommands
 }
@@ -243,6 +244,7 @@ func (s *Server) findSpecial() {
 		clientKill:    s.table.Find([]byte("client|kill")),
 		clientPause:   s.table.Find([]byte("client|pause")),
 		clientUnpause: s.table.Find([]byte("client|unpause")),
+		guarded:       s.transactions.guardedSpec(),
 		modes:         map[*command.Spec]bool{},
 	}
 	for name := range strings.FieldsSeq(modeCommands) {
