@@ -33,6 +33,7 @@ type Console struct {
 	o        Options
 	server   atomic.Pointer[server.Server]
 	sessions sessions
+	deleted  deletedKeys
 	failures failures
 	history  history
 	streams  atomic.Int32 // of live
@@ -74,6 +75,7 @@ func (c *Console) handlers() map[string]http.HandlerFunc {
 		"POST /console/logout":   c.withCookie(c.logout),
 		"GET /console/session":   c.with(c.showSession),
 		"POST /console/run":      c.with(c.run),
+		"POST /console/change":   c.with(c.change),
 		"POST /console/may":      c.with(c.may),
 		"POST /console/check":    c.with(c.check),
 		"POST /console/header":   c.with(c.header),

@@ -172,7 +172,7 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	p.sees("The key does not exist")
 	p.click("Undo")
 	p.sees("Key restored", "1 members")
-	p.awaits("document.querySelector('td .danger')")
+	p.awaits("document.querySelector('td .danger:not([hidden])')")
 	p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('td .danger').click()"))
 	p.sees("red is deleted")
 	get("0", "EXISTS", "tags")
@@ -187,14 +187,13 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "LPOP queue")
 	p.press("!")
 	p.click("Save")
-	p.sees("Another client has changed this")
+	p.sees("Another client has changed the element 0 from a to b")
 	get("b", "LINDEX", "queue", "0")
 	s.do(t, "LPUSH queue a")
 	for key, text := range map[string]string{"board": "the highest score first", "queue": "2 elements", "log": "the newest first"} {
 		p.open(s.url + "#/keys/0/" + key)
 		p.sees(text)
 	}
-	// One too big to be copied gets another name for a minute.
 	s.do(t, "SETRANGE big 1000000 x")
 	p.open(s.url + "#/keys/0/big")
 	p.sees("The first 64 KB are shown")
@@ -249,8 +248,10 @@ func testFewRights(t *testing.T, browser context.Context, s *site) {
 	p.sees("invalid username-password pair")
 	login("shop", "secret")
 	p.sees("apple")
-	p.click("Delete")
-	p.sees("no permissions to run the 'unlink' command")
+	p.settled()
+	if text := p.text(); strings.Contains(text, "Delete") || strings.Contains(text, "Edit") {
+		t.Errorf("a reader is offered a write: %s", text)
+	}
 	p.open(s.url + "#/keys/0/salary%3Aann")
 	p.sees("NOPERM")
 	p.press("gn")

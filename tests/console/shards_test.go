@@ -23,7 +23,7 @@ func testShards(t *testing.T, browser context.Context, bin string) {
 	p.press("gc")
 	p.sees("8192-16383", s.Addr(0, 0), "leader · ")
 
-	// Without RESTORE a deletion renames the key. The new name needs the key's slot, and a prefix that the user may write.
+	// Undo works without RESTORE, and with permission for only some keys.
 	const key = "app:é}2"
 	do := func(args ...string) string {
 		t.Helper()

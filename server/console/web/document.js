@@ -5,21 +5,15 @@ import {run, one, Reply} from './api.js';
 import {h, attempt, note} from './dom.js';
 import {show, prose} from './text.js';
 import {number, bytes} from './format.js';
-import {pages, editable, indent} from './values.js';
+import {pages, indent} from './values.js';
+import {editButton} from './elements.js';
 
 const wholeBytes = 16 << 10;
 const previewBytes = 256;
 const pageRows = 50;
 const maxNames = 10000; // JSON.OBJKEYS has no pages
 
-/**
- * @typedef {object} KeyView
- * @property {number} db
- * @property {string} key
- * @property {HTMLElement} box keeps the current path while the key is reloaded
- * @property {boolean} writable
- * @property {(text: string, command: string[], back: string[], guard: object) => Promise<void>} change
- */
+/** @typedef {import('./change.js').KeyView} KeyView */
 
 /** @param {KeyView} view */
 export async function showDocument(view) {
@@ -55,14 +49,17 @@ async function showPath(view, path, body) {
     if (single && types[0] !== 'string') return showChildren(view, path, types[0] === 'array', body);
     return body.replaceChildren(note(`${bytes(size)} is too much to show.`));
   }
-  const read = ['JSON.GET', key, path], before = await one(read, db), text = single ? before.slice(1, -1) : before;
-  // The server normalizes the new text, so what an undo must find is read back.
-  /** @param {string} next */
-  const save = next => view.change(`${path} is changed.`, ['JSON.SET', key, path, next, 'XX'],
-    ['JSON.SET', key, path, text, 'XX'], {read, before});
-  body.replaceChildren(single ? '' : note(`${number(sizes.length)} matches`),
-    h('table', {}, h('tr', {}, editable(indent(text), view.writable && single, save))));
+  const read = ['JSON.GET', key, path], seen = await one(read, db), text = onlyMatch(seen);
+  const cell = h('td', 'value', h('span', 'text', prose(indent(text ?? seen))));
+  /** @type {import('./elements.js').Place} */
+  const place = {name: path, what: `value at ${path}`, read, text: onlyMatch,
+    write: next => ({run: ['JSON.SET', key, path, next, 'XX'], expect: 'OK', problem: () => `Nothing matches ${path} any more.`})};
+  if (view.writable && text !== null) cell.append(editButton(view, cell, place, seen, indent(text)));
+  body.replaceChildren(single ? '' : note(`${number(sizes.length)} matches`), h('table', {}, h('tr', {}, cell)));
 }
+
+/** Returns the value in a reply of JSON.GET, or null unless it has exactly one. @param {string} reply @returns {string|null} */
+const onlyMatch = reply => JSON.parse(reply)?.length === 1 ? reply.slice(1, -1) : null;
 
 /** @param {KeyView} view @param {string} path @param {boolean} isArray @param {HTMLElement} box */
 async function showChildren(view, path, isArray, box) {
@@ -76,7 +73,7 @@ async function showChildren(view, path, isArray, box) {
     const sizes = (await ask(view, paths.map(p => ['JSON.DEBUG', 'MEMORY', key, p]))).map(([size]) => size ?? 0);
     const texts = await ask(view, paths.map((p, i) => [sizes[i] > previewBytes ? 'JSON.TYPE' : 'JSON.GET', key, p]));
     return {next: from + pageRows < length ? from + pageRows : null, rows: children.map((child, i) => h('tr', {},
-      h('td', 'key', h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
+      h('td', 'key', h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(child))),
       h('td', 'value', sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : prose(texts[i]?.slice(1, -1) ?? ''))))};
   };
   await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read, more: '',

@@ -1,12 +1,12 @@
 // Keys: browse them by what their names begin with. SCAN looks at a few at a time, so the server never waits.
 
-import {run, map, session, Reply} from './api.js';
+import {run, Reply} from './api.js';
 import {h, attempt, thead} from './dom.js';
 import {show} from './text.js';
 import {link, where, setParameter} from './route.js';
 import {prefixLink, parseSearch} from './prefix.js';
 import {number, bytes, seconds} from './format.js';
-import {addKey} from './add.js';
+import {addKey, mayAddKey} from './add.js';
 import {openKey} from './key.js';
 
 const step = 250;      // keys that one SCAN looks at: far below a millisecond
@@ -23,7 +23,7 @@ function browse(main, db) {
   const databases = h('select', {'aria-label': 'Database', onchange: () => { location.hash = link('keys', databases.value); }});
   const body = h('tbody'), state = h('span', {class: 'count', role: 'status'}), result = h('div');
   const on = h('button', {onclick: () => scan()}, 'Scan more');
-  const create = !session.readOnly && h('button', {onclick: () => addKey(db)}, 'New key …');
+  const create = h('button', {hidden: true, onclick: () => addKey(db)}, 'New key …');
   const path = h('p', 'path');
   let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0, prefix = '', pattern = '*';
 
@@ -99,7 +99,10 @@ function browse(main, db) {
     const samples = Math.min(10, Math.floor(400 / Math.max(1, list.length - keys.length))); // of a group, for its memory
     const facts = await run(list.flatMap(r => r.keys ? r.keys.slice(0, samples).map(size)
       : [['TYPE', r.key], ['PTTL', r.key], size(r.key)]), db);
+    // The new key's name is not known yet, so the searched prefix and some of the listed names stand for it.
+    const creates = !create.hidden || await mayAddKey([prefix]) || await mayAddKey(list.slice(0, 20).map(r => r.name ?? r.key));
     if (mine !== search_) return;
+    create.hidden = !creates;
     const share = cursor === '0' ? 1 : total / Math.min(seen, total);
     body.replaceChildren(...list.map(r => {
       if (r.keys) {
@@ -110,7 +113,7 @@ function browse(main, db) {
           h('td', 'number', (share > 1 ? '≈ ' : '') + number(Math.round(r.count * share))));
       }
       const [type, ttl, memory] = facts.splice(0, 3);
-      return h('tr', {}, h('td', {}, h('a', {class: 'key', href: link('keys', db, r.key)}, show(r.key) || '(empty name)')),
+      return h('tr', {}, h('td', {}, h('a', {class: 'key', href: link('keys', db, r.key)}, show(r.key))),
         h('td', {}, typeof type === 'string' ? type : '–'), h('td', 'number', ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : '–'),
         h('td', 'number', typeof memory === 'number' ? bytes(memory) : '–'), h('td', 'number'));
     }));
