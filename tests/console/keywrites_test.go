@@ -114,7 +114,7 @@ func TestKeyWrites(t *testing.T) {
 	browser, bin := newBrowser(t), proctest.Build(t)
 	for name, test := range map[string]func(keyPage){"Edit": testEditConflicts, "BusyKey": testEditOfBusyKey, "Elements": testElementUndo,
 		"Expiry": testExpiry, "Delete": testDeleteKey, "OneDeletion": testOneDeletion, "Add": testAddConflicts, "Exact": testExactValues,
-		"Permissions": testKeyPermissions} {
+		"Permissions": testKeyPermissions, "Structure": testNoRawWriteToStructure} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, bin, "--in-memory", "--set", "enable-debug-command=yes")
 			test(keyPage{newTab(t, browser), s.url, s.client})
@@ -433,6 +433,12 @@ func testKeyPermissions(p keyPage) {
 	p.open(p.url + "#/keys")
 	p.sees("price:1")
 	p.lacks("New key")
+}
+
+func testNoRawWriteToStructure(p keyPage) {
+	p.show("lock:{a}", "FCALL lock_acquire 1 lock:{a} ann 600000")
+	p.sees("Mutex", "Release", "String of")
+	p.lacks("Edit", "Delete", "Time to live …")
 }
 
 // testEditDeleteUndo makes a conflict, an edit and a deletion, and undoes them.

@@ -8,6 +8,7 @@ import {prefixLink} from './prefix.js';
 import {bytes, seconds} from './format.js';
 import {addButton} from './add.js';
 import {keyButtons} from './keyactions.js';
+import {structureOf} from './structure.js';
 import {values} from './values.js';
 import {showModuleValue} from './module.js';
 import {showSeries} from './series.js';
@@ -16,14 +17,14 @@ import {showDocument} from './document.js';
 const undoTime = 60;
 
 export function openKey(main, db, key) {
-  const facts = h('div', 'figures'), value = h('section'), result = h('div');
+  const facts = h('div', 'figures'), panel = h('div'), value = h('section'), result = h('div');
   const prefix = key.match(/^.*[:/|]/s)?.[0];
   const reload = async () => { if (main.contains(value)) await attempt(result, load); };
   const refresh = h('button', {onclick: reload}, 'Refresh'), actions = h('span', 'tools');
   let latest = 0;
   main.append(h('p', 'path', h('a', {href: link('keys', db)}, 'All keys'),
     prefix && [' ', h('a', {class: 'key', href: prefixLink(db, prefix)}, show(prefix))]),
-    h('div', 'tools', h('h1', 'key', show(key)), refresh, actions), result, facts, value);
+    h('div', 'tools', h('h1', 'key', show(key)), refresh, actions), result, facts, panel, value);
 
   // done says what has been written, and offers to undo it.
   function done(text, undo, undone = 'Change undone.') {
@@ -40,11 +41,13 @@ export function openKey(main, db, key) {
     const [type, ttl, expiry, size, encoding] = await run([['TYPE', key], ['PTTL', key], ['PEXPIRETIME', key], ['MEMORY', 'USAGE', key],
       ['OBJECT', 'ENCODING', key]], db);
     if (type instanceof Reply) throw type;
-    const view = {db, key, type, size: typeof size === 'number' ? size : 0, box: value, writable: type !== 'none', reload, done};
-    const buttons = view.writable ? [addButton(view), ...await keyButtons(view, ttl, expiry, f => attempt(result, f))] : [];
+    const structure = await structureOf({db, key, type, reload}), writable = type !== 'none' && !structure?.locked;
+    const view = {db, key, type, size: typeof size === 'number' ? size : 0, box: value, writable, reload, done};
+    const buttons = writable ? [addButton(view), ...await keyButtons(view, ttl, expiry, f => attempt(result, f))] : [];
     if (mine !== latest) return;
     result.replaceChildren();
     actions.replaceChildren(...buttons);
+    panel.replaceChildren(structure?.element ?? '');
     if (type === 'none') {
       facts.replaceChildren();
       return value.replaceChildren(note('The key does not exist.'));
