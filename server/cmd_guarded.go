@@ -43,11 +43,6 @@ func (t *transactions) guardedSpec() *command.Spec {
 		Summary: "Changes a key if it is as expected."}}).All()[0]
 }
 
-// sendsGuarded reports whether a command that the table lacks is a GuardedChange. A leader cannot tell which proxied clients are consoles.
-func (c *conn) sendsGuarded(name []byte) bool {
-	return (c.login != nil || c.kind == relayedClient) && string(name) == GuardedChange
-}
-
 type guardedStep struct {
 	expected []byte
 	spec     *command.Spec

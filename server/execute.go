@@ -167,7 +167,7 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 	if !s.table.Repeats(spec, x.Args[0]) { // most connections send the same command many times in a row
 		spec, err = s.table.Resolve(x.Args)
 	}
-	if err != nil && c.sendsGuarded(x.Args[0]) {
+	if err != nil && c.login != nil && string(x.Args[0]) == GuardedChange {
 		spec, err = s.specs.guarded, nil
 	}
 	if err != nil {

@@ -473,19 +473,15 @@ func testKeyWritesInGroup(t *testing.T, browser context.Context, bin string) {
 	other, follower := c.Dial(t, leader), (leader+1)%3
 	testEditDeleteUndo(keyPage{newTab(t, browser), urls[leader], other}, "h")
 
+	// A follower says where to write.
+	p := keyPage{newTab(t, browser), urls[follower], other}
+	p.show("h")
+	p.edit("new")
 	for _, mode := range []string{"auto", "standalone"} {
 		c.Dial(t, follower).Do("CONFIG SET cluster-client-mode", mode)
-		t.Log("cluster-client-mode", mode)
-		p := keyPage{newTab(t, browser), urls[follower], other}
-		p.show("h")
-		p.edit("new")
+		p.eval(`document.querySelector('td .note')?.remove()`)
 		p.click("Save")
 		p.sees("Use the console of the leader, " + c.Addrs[leader])
 		other.Want("theirs", "HGET h f")
 	}
-
-	// A follower proxies the console of a user without READONLY to the leader.
-	c.Dial(t, follower).Do("ACL SETUSER default -readonly -@scripting -@transaction")
-	c.Dial(t, follower).Await("NOPERM...", "READONLY")
-	testEditDeleteUndo(keyPage{newTab(t, browser), urls[follower], other}, "proxied")
 }
