@@ -68,7 +68,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 					Tips:       []string{"nondeterministic_output_order"}},
 				{Name: "load", Arity: -3, Since: "7.0.0", Do: r.loader.functionLoad, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write | command.DenyOOM,
-					Syntax:     "[REPLACE] function-code",
+					Syntax:     "[REPLACE] [IFEQ current-code] function-code",
 					Summary:    "Creates a library.",
 					Complexity: "O(1) (considering compilation time is redundant)",
 					Tips:       all},
@@ -80,7 +80,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 					Tips:       all},
 				{Name: "rollback", Arity: -3, Since: "extension", Do: r.loader.functionRollback, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write, // also when the new version has filled the memory
-					Syntax:     "library-name [version]",
+					Syntax:     "library-name [version [IFEQ current-code]]",
 					Summary:    "Makes an earlier version of a library current.",
 					Complexity: "O(1) (considering compilation time is redundant)",
 					Tips:       all},
@@ -177,18 +177,28 @@ func (ld *loader) function(name []byte) *function {
 
 func isUpper(b byte) bool { return 'A' <= b && b <= 'Z' }
 
-// functionLoad loads a library. FUNCTION LOAD [REPLACE] code
+// functionLoad loads a library. FUNCTION LOAD [REPLACE] [IFEQ current-code] code
 func (ld *loader) functionLoad(c *command.Ctx) error {
-	replace := false
+	replace, condition := false, 0
 	for i := 2; i < len(c.Args)-1; i++ {
-		if !c.Is(i, "replace") {
+		switch {
+		case c.Is(i, "replace"):
+			replace = true
+		case c.Is(i, "ifeq") && i+2 < len(c.Args):
+			i++
+			condition = i
+		default:
 			return command.Error("ERR Unknown option given: " + string(c.Args[i]))
 		}
-		replace = true
 	}
 	var names []string
 	sources := []string{string(c.Args[len(c.Args)-1])}
 	err := ld.editWith(ld.compileAhead(sources, replace), func() (_ []string, err error) {
+		if condition > 0 {
+			if err := ld.libs.expect(c.Args[condition], sources[0]); err != nil {
+				return nil, err
+			}
+		}
 		if names, err = ld.addReceived(sources, replace); err == nil {
 			ld.libs.journal.loaded = names[:1]
 		}
@@ -548,7 +558,9 @@ LIST ALL
     its version, commands, exports, and the libraries that it requires.
 LIST LOADED
     Like LIST ALL, without the bundled libraries.
-ROLLBACK <LIBRARY NAME> [VERSION]
+LOAD [REPLACE] IFEQ <CURRENT CODE> <FUNCTION CODE>
+    Load the library only if it has the current code, or is absent if that is empty.
+ROLLBACK <LIBRARY NAME> [VERSION [IFEQ <CURRENT CODE>]]
     Roll back to an earlier version of the library: the one before the current one, or the given one.
     A deleted library is restored.
 VERSIONS <LIBRARY NAME> [WITHCODE]

@@ -228,9 +228,10 @@ func (v *version) reply(out command.Reply, current, withCode bool) {
 }
 
 // functionRollback makes an earlier version of a library current, and replies its number. Without a number it is the
-// version before the current one, or the last one of a deleted library. FUNCTION ROLLBACK library [version]
+// version before the current one, or the last one of a deleted library. FUNCTION ROLLBACK library [version [IFEQ current-code]]
 func (ld *loader) functionRollback(c *command.Ctx) error {
-	if len(c.Args) > 4 {
+	conditional := len(c.Args) == 6 && c.Is(4, "ifeq")
+	if len(c.Args) > 4 && !conditional {
 		return badSubcommand(c)
 	}
 	name := string(c.Args[2])
@@ -240,7 +241,7 @@ func (ld *loader) functionRollback(c *command.Ctx) error {
 	}
 	target := current
 	switch {
-	case len(c.Args) == 4:
+	case len(c.Args) >= 4:
 		number, err := c.Int(3)
 		if err != nil {
 			return err
@@ -260,12 +261,33 @@ func (ld *loader) functionRollback(c *command.Ctx) error {
 		}
 	}
 	sources := []string{target.source}
-	err := ld.editWith(ld.compileAhead(sources, true), func() ([]string, error) { return ld.addLibraries(sources, true) })
+	err := ld.editWith(ld.compileAhead(sources, true), func() ([]string, error) {
+		if conditional {
+			if err := ld.libs.expect(c.Args[5], target.source); err != nil {
+				return nil, err
+			}
+		}
+		return ld.addLibraries(sources, true)
+	})
 	if err != nil {
 		return err
 	}
 	c.Reply.Int(int64(target.number))
 	return nil
+}
+
+// expect is the option IFEQ: it fails unless the library that next would replace has the code expected, which is empty for none.
+// It also accepts next itself, so that a command that is sent again succeeds again.
+func (l *libraries) expect(expected []byte, next string) error {
+	name, _, err := parseLibrary(next)
+	current := ""
+	if lib := l.byName[name]; lib != nil {
+		current = lib.source
+	}
+	if err == nil && current != string(expected) && current != next {
+		return command.Error("ERR Library '" + name + "' has changed: its code is not the one given with IFEQ")
+	}
+	return err
 }
 
 // versionRows begins the row of a version. The library's name, a slash and the number follow. The value has the fields

@@ -70,6 +70,10 @@ func TestVersions(t *testing.T) {
 	w, follower := stored.restart(t), newWorld(t)
 	const ok, none = "+OK\r\n", "$-1\r\n"
 	load := func(answer string) []string { return []string{"function", "load", "replace", shop(answer)} }
+	const changed = "-ERR Library 'shop' has changed"
+	loadIf := func(current, answer string) []string {
+		return []string{"function", "load", "replace", "ifeq", current, shop(answer)}
+	}
 	back := []string{"function", "rollback", "shop"}
 	for i, step := range []struct {
 		call     []string
@@ -98,6 +102,17 @@ func TestVersions(t *testing.T) {
 		{[]string{"function", "delete", "shop"}, ok, "-ERR Function not found", "4 3 2 1"},
 		{load("e"), "$4\r\nshop\r\n", "e", "*5 4 3 2 1"},
 		{back, ":1\r\n", "a", "5 4 3 2 *1"},
+		{[]string{"function", "flush"}, ok, "-ERR Function not found", "-ERR Library not found"},
+		{loadIf(shop("e"), "f"), changed, "-ERR Function not found", "-ERR Library not found"},
+		{loadIf("", "f"), "$4\r\nshop\r\n", "f", "*1"},
+		{loadIf("", "g"), changed, "f", "*1"},
+		{loadIf(shop("e"), "g"), changed, "f", "*1"},
+		{loadIf(shop("f"), "g"), "$4\r\nshop\r\n", "g", "*2 1"},
+		{loadIf(shop("f"), "g"), "$4\r\nshop\r\n", "g", "*2 1"}, // sent again
+		{[]string{"function", "load", "replace", "ifeq", shop("f")}, "-ERR Unknown option given: ifeq", "g", "*2 1"},
+		{append(back, "1", "ifeq", shop("e")), changed, "g", "*2 1"},
+		{append(back, "1", "ifeq"), "-ERR unknown subcommand", "g", "*2 1"},
+		{append(back, "1", "ifeq", shop("g")), ":1\r\n", "f", "2 *1"},
 		{[]string{"function", "flush"}, ok, "-ERR Function not found", "-ERR Library not found"},
 		{load("f"), "$4\r\nshop\r\n", "f", "*1"},
 	} {

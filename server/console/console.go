@@ -26,6 +26,7 @@ import (
 type Options struct {
 	ReadOnly bool // refuse every command that changes something
 	Log      *slog.Logger
+	Now      func() time.Time // the clock by which sessions expire; nil for the system's
 }
 
 // Console answers the requests below /console/. In a cluster one server follows another in the same process.
@@ -50,6 +51,9 @@ var files embed.FS
 func New(o Options) *Console {
 	commands := server.Commands()
 	c := &Console{o: o, allowed: allowlist{commands}, checker: check.New(commands)}
+	if c.sessions.now = o.Now; o.Now == nil {
+		c.sessions.now = time.Now
+	}
 	c.history.init()
 	c.handler = c.routes()
 	ctx, end := context.WithCancel(context.Background())

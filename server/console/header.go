@@ -53,12 +53,20 @@ func (c *Console) header(w http.ResponseWriter, r *http.Request, s *session) {
 		"reply": hints(found.Reply.Values), "errors": codes,
 		"form": map[string]any{"keys": formFields(found.Keys), "args": formFields(found.Args), "templates": templates}}
 	if call := ask.Call; call != nil {
+		if !toBytes(&call.Prefix) || !allToBytes(call.Keys) || !allToBytes(call.Args) {
+			fail(w, http.StatusBadRequest, errNotBytes)
+			return
+		}
 		built, err := found.BuildKeys(call.Prefix, call.Keys, call.Args)
 		if err != nil {
 			fail(w, http.StatusBadRequest, err)
 			return
 		}
-		about["built"] = built
+		keys := [][]byte{} // in base64, since a key need not be UTF-8
+		for _, key := range built {
+			keys = append(keys, []byte(key))
+		}
+		about["built"] = keys
 	}
 	answer(w, about)
 }

@@ -115,7 +115,7 @@ func (c *Console) watch(ctx context.Context) {
 				c.history.add(newReading(time.Now(), f))
 			}
 		}
-		c.sessions.tidy(time.Now())
+		c.sessions.tidy(c.sessions.now())
 		for _, s := range c.sessions.all() {
 			_, _ = c.verify(s) // so that an idle session does not return when its user is turned on again
 		}

@@ -31,6 +31,7 @@ var (
 	errNoServer   = errors.New("the server is starting")
 	errNoSession  = errors.New("log in first")
 	errNoReply    = errors.New("the server did not reply")
+	errNotBytes   = errors.New("an argument is not a byte string")
 	errClosed     = errors.New("the server closed the connection")
 	errTooLong    = errors.New("the commands have run, but their replies are too large to display")
 	errNoDatabase = errors.New("there is no such database, or you may not use it")
@@ -110,10 +111,8 @@ func readBatch(w http.ResponseWriter, r *http.Request) (ask batch, ok bool) {
 		err = errors.New("too many commands")
 	}
 	for _, args := range ask.Commands {
-		for i := range args {
-			if !toBytes(&args[i]) {
-				err = errors.New("an argument is not a byte string")
-			}
+		if !allToBytes(args) {
+			err = errNotBytes
 		}
 	}
 	if err != nil {
@@ -222,6 +221,16 @@ func (x *conn) exchange(commands ...[]string) ([]byte, error) {
 		return nil, err
 	}
 	return answer, <-sent
+}
+
+// allToBytes is toBytes for each string of a list.
+func allToBytes(list []string) bool {
+	for i := range list {
+		if !toBytes(&list[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // toBytes turns characters into the bytes that they stand for. It reports whether all of them stand for one.

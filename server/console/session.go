@@ -45,6 +45,7 @@ type session struct {
 
 // sessions are all sessions by id.
 type sessions struct {
+	now  func() time.Time
 	mu   sync.Mutex
 	byID map[string]*session
 }
@@ -77,7 +78,7 @@ func (l *sessions) find(r *http.Request) *session {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s := l.byID[id.Value]; s != nil && s.remote != httporigin.Of(r).Local() {
+	if s := l.byID[id.Value]; s != nil && s.remote != httporigin.Of(r).Local() && l.now().Sub(s.lastUse()) <= sessionIdle {
 		return s
 	}
 	return nil
@@ -96,7 +97,7 @@ func (l *sessions) remove(s *session) {
 	s.end()
 }
 
-func (l *sessions) closeAll() { l.tidy(time.Now().Add(2 * sessionIdle)) }
+func (l *sessions) closeAll() { l.tidy(l.now().Add(2 * sessionIdle)) }
 
 // tidy ends old sessions, and closes connections that were not used lately.
 func (l *sessions) tidy(now time.Time) {
@@ -138,7 +139,7 @@ func (s *session) release() {
 func (s *session) take(c *Console, r *http.Request) (*conn, error) {
 	for {
 		s.mu.Lock()
-		s.used = time.Now()
+		s.used = c.sessions.now()
 		n := len(s.free)
 		if n == 0 {
 			s.mu.Unlock()
@@ -266,7 +267,8 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	if previous := c.sessions.find(r); previous != nil {
 		c.sessions.remove(previous)
 	}
-	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, remote: !origin.Local(), used: time.Now()}
+	s := &session{id: rand.Text(), token: rand.Text(), user: who.User, password: who.Password, remote: !origin.Local(),
+		used: c.sessions.now()}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	s.give(conn)
 	c.sessions.add(s)

@@ -8,7 +8,7 @@ func testBinaryKeys(t *testing.T, p *tab, s *site) {
 	s.do(t, "SELECT 1", "MSET "+prefix+"one HYLLO "+prefix+"two 2 name plain "+bom+"name marked")
 	p.open(s.url + "#/keys/1")
 	p.sees("4 of 4 keys")
-	p.click(`g\xff`)
+	p.click(`"g\xff\n`)
 	p.sees("2 of 4 keys", ":two")
 	p.eval("document.querySelector('tbody a').click()")
 	p.sees("HYLLO")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
 	"github.com/evald/evald/tests/testutil/testtier"
@@ -150,7 +151,8 @@ func (p *tab) awaits(expression string) {
 
 // click clicks on the first visible link, button or field whose text, label or placeholder begins with a name: in a dialog, else in the
 // view, else anywhere. The element can move before the click arrives, so a click that misses is discarded and repeated.
-func (p *tab) click(name string) {
+// It returns where it has clicked.
+func (p *tab) click(name string) (at []float64) {
 	p.t.Helper()
 	find := fmt.Sprintf(`(() => {
 		const name = %q, has = t => t?.trim().startsWith(name);
@@ -172,7 +174,8 @@ func (p *tab) click(name string) {
 	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
 	defer cancel()
 	for missed := true; missed; {
-		at, err := chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond),
+		var err error
+		at, err = chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond),
 			chromedp.WithPollingTimeout(testwait.Timeout)))
 		if err != nil {
 			p.t.Fatalf("there is nothing to click named %q: %v\nbut: %.3000s", name, err, p.text())
@@ -181,6 +184,67 @@ func (p *tab) click(name string) {
 		// If the click has loaded another page, this fails or finds no result.
 		missed, _ = chromedp.Run(ctx, chromedp.Evaluate[bool]("window.clickResult?.() === false"))
 	}
+	return at
+}
+
+// doubleClick makes a double click whose second click comes after the page shows a text, and has settled.
+func (p *tab) doubleClick(name, shown string) {
+	p.t.Helper()
+	at := p.click(name)
+	p.sees(shown)
+	p.settled()
+	p.secondClick(at)
+}
+
+// secondClick completes a double click.
+func (p *tab) secondClick(at []float64) {
+	p.t.Helper()
+	p.do(chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(2)))
+	p.settled()
+}
+
+// hover moves the pointer onto the first element that a selector matches.
+func (p *tab) hover(selector string) {
+	p.t.Helper()
+	at, err := chromedp.Run(p.ctx, chromedp.Evaluate[[]float64](
+		fmt.Sprintf("(r => [r.left + 5, r.top + 5])(document.querySelector(%q).getBoundingClientRect())", selector)))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, at[0], at[1]))
+}
+
+// away takes the pointer and the focus off the rows of a table, which keep their places until then.
+func (p *tab) away() {
+	p.t.Helper()
+	p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 1, 1))
+	p.eval("document.activeElement.blur()")
+}
+
+// paste inserts text where the cursor is, without key presses.
+func (p *tab) paste(text string) {
+	p.t.Helper()
+	if _, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: text}); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// lacks fails if the page shows one of the texts once it has settled.
+func (p *tab) lacks(texts ...string) {
+	p.t.Helper()
+	p.settled()
+	for _, text := range texts {
+		if shown := p.text(); strings.Contains(shown, text) {
+			p.t.Errorf("the page shows %q:\n%.2000s", text, shown)
+		}
+	}
+}
+
+// login fills in the login form.
+func (p *tab) login(user, password string) {
+	p.t.Helper()
+	p.sees("Its permissions apply")
+	p.eval(`(f => { f.username.value = %q; f.password.value = %q; f.requestSubmit(); })(document.querySelector('.login form'))`, user, password)
 }
 
 // press types text, or presses keys, where the cursor is.
@@ -194,8 +258,10 @@ func (p *tab) settled() {
 		new MutationObserver(() => { clearTimeout(timer); timer = setTimeout(done, 400, true); })
 			.observe(document.body, {subtree: true, childList: true, characterData: true, attributes: true});
 	})`, chromedp.EvalAwaitPromise)
-	if _, err := chromedp.Run(p.ctx, wait); err != nil {
-		p.t.Fatal(err)
+	ctx, cancel := context.WithTimeout(p.ctx, testwait.Timeout)
+	defer cancel()
+	if _, err := chromedp.Run(ctx, wait); err != nil {
+		p.t.Fatalf("the page keeps changing: %v", err)
 	}
 }
 

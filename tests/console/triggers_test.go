@@ -44,6 +44,7 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	}
 	s.do(t, "DEL sent")
 	p.click("Retry")
+	p.away()
 	p.sees("No dead letters.")
 	s.client.Want("1", "GET sent")
 

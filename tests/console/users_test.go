@@ -14,10 +14,7 @@ func TestChangeOfUser(t *testing.T) {
 	browser, s := newBrowser(t), newSite(t, proctest.Build(t))
 	s.do(t, "ACL SETUSER root on >secret ~* +@all", "ACL SETUSER guest on >secret +ping", "ACL SETUSER default >strong")
 	p := newTab(t, browser)
-	login := func(user string) {
-		p.sees("Its permissions apply")
-		p.eval(`(f => { f.username.value = %q; f.password.value = 'secret'; f.requestSubmit(); })(document.querySelector('.login form'))`, user)
-	}
+	login := func(user string) { p.login(user, "secret") }
 	p.open(s.url)
 	for _, leave := range []func(){func() { p.click("Log out") }, func() { s.do(t, "ACL SETUSER root off") }} {
 		login("root")

@@ -29,8 +29,8 @@ let loggedOut = () => {};
 // onLogout calls f when the server does not know the session any more.
 export function onLogout(f) { loggedOut = f; }
 
-export async function request(path, body) {
-  const options = {headers: {'X-Token': session.token}, signal: AbortSignal.timeout(timeout)};
+export async function request(path, body, token = session.token) {
+  const options = {headers: {'X-Token': token}, signal: AbortSignal.timeout(timeout)};
   if (body !== undefined) {
     options.method = 'POST';
     options.headers['Content-Type'] = 'application/json';
@@ -65,13 +65,30 @@ async function adopt(next) {
 const tabs = new BroadcastChannel(location.pathname);
 tabs.onmessage = e => { if (e.data === session.user) loggedOut(); else location.reload(); };
 
-export async function logout() {
-  await request('logout', {}).catch(() => {});
+// A logout that the server has not confirmed is noted in the browser, so that a page that is opened later completes it.
+const leaving = 'leaving ' + location.pathname;
+export const isLeaving = () => !!localStorage.getItem(leaving);
+
+// logout ends the session, and repeats its request until the server confirms that. It passes each failure to failed.
+export async function logout(failed) {
+  localStorage.setItem(leaving, 'yes');
+  const {token} = session;
+  session.token = '';
+  for (let done = false; !done;) {
+    done = await request('logout', {}, token).then(() => true, async e => {
+      if (e.status === 401) return true;
+      if (e.status === 403) location.reload(); // another tab has begun a new session
+      failed(e);
+      await new Promise(next => setTimeout(next, 1000));
+    });
+  }
+  localStorage.removeItem(leaving);
   tabs.postMessage(null);
 }
 
 export async function login(user, password) {
   const next = await request('login', {User: user, Password: password});
+  localStorage.removeItem(leaving);
   tabs.postMessage(next.user);
   await adopt(next);
 }
@@ -90,7 +107,10 @@ export async function resume() {
 }
 
 // run sends commands together and returns their replies. An error reply stands among them as a Reply.
-export async function run(commands, db = 0) { return send(commands, {DB: db}); }
+export async function run(commands, db = 0) {
+  const replies = await send(commands.slice(0, maxCommands), {DB: db});
+  return commands.length > maxCommands ? replies.concat(await run(commands.slice(maxCommands), db)) : replies;
+}
 
 // runToShow sends one command whose reply is for a person. A large reply is cut instead of refused, and may have Marked parts.
 export async function runToShow(args, db = 0) { return (await send([args], {DB: db, Show: true}))[0]; }

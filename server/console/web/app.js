@@ -1,7 +1,7 @@
 // The page: who is logged in, which view is open, and the keys of the keyboard.
 
-import {session, resume, login, logout, onLogout} from './api.js';
-import {h, note} from './dom.js';
+import {session, resume, login, logout, isLeaving, onLogout} from './api.js';
+import {h, note, ask as confirm} from './dom.js';
 import {listen, onState} from './live.js';
 import {forgetOffers} from './offer.js';
 import {link, where} from './route.js';
@@ -78,13 +78,19 @@ function begin() {
   if (!main.hasChildNodes()) open();
 }
 
+const unsaved = () => views.some(view => view.unsaved?.());
+addEventListener('beforeunload', e => { if (session.token && unsaved()) e.preventDefault(); });
+
 async function end() {
-  await logout();
+  if (unsaved() && !await confirm({title: 'Discard your changes?', content: h('p', {}, 'An editor has text that is not loaded.'), yes: 'Discard'})) return;
   document.getElementById('toasts')?.replaceChildren();
   document.title = 'evald';
   for (const view of views) view.forget?.();
   close?.();
   close = null;
+  who.replaceChildren();
+  main.replaceChildren(note('Logging out …'));
+  await logout(e => main.replaceChildren(note(`You are still logged in. ${e.message} This page keeps trying to log you out.`, true)));
   main.replaceChildren();
   ask();
 }
@@ -119,7 +125,7 @@ function ask(text) {
 
 async function start(text) {
   try {
-    if (await resume()) begin(); else ask(text);
+    if (!await resume()) ask(text); else if (isLeaving()) end(); else begin();
   } catch (e) {
     status.textContent = e.message;
     status.className = 'bad';

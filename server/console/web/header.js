@@ -1,6 +1,6 @@
 // What the header comments of functions and scripts declare.
 
-import {run, request} from './api.js';
+import {run, request, toBytes, fromBytes} from './api.js';
 import {h} from './dom.js';
 import {show} from './text.js';
 import {link} from './route.js';
@@ -14,6 +14,14 @@ export const scriptLink = (sha, label) => [h('a', {href: link('functions', sha)}
 
 /** @type {(name: string, source: string, call?: object) => Promise<any>} */
 export const header = (name, source, call) => request('header', {Source: source, Name: isScript(name) ? '' : name, Call: call});
+
+/**
+ * Returns all keys of a call, with those that have templates.
+ * @type {(name: string, source: string, prefix: string, keys: string[], args: string[]) => Promise<string[]>}
+ */
+export const buildKeys = async (name, source, prefix, keys, args) =>
+  (await header(name, source, {Prefix: toBytes(prefix), Keys: keys.map(toBytes), Args: args.map(toBytes)})).built
+    .map((/** @type {string} */ key) => fromBytes(atob(key)));
 
 /**
  * declaredErrors returns a function that looks up the codes in a function's `@error` lines, once per function.

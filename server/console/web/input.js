@@ -7,7 +7,7 @@ import {escape, unescape, prose} from './text.js';
  * bytesInput returns a labelled field. With its switch on, the text has the escapes of redis-cli, such as \xff and \n. The switch is on
  * from the start for a value that a text field would change or hide.
  * @param {{label: string, value?: string, lines?: boolean, hint?: string, placeholder?: string}} options lines allows line breaks
- * @returns {{element: HTMLElement, field: HTMLInputElement, value: () => string}}
+ * @returns {{element: HTMLElement, field: HTMLInputElement, value: () => string, lines: () => string[]}}
  */
 export function bytesInput({label, value = '', lines = false, hint, placeholder}) {
   /** @param {string} text */
@@ -23,10 +23,13 @@ export function bytesInput({label, value = '', lines = false, hint, placeholder}
     field.value = escaped.checked ? escape(value) : value;
   }});
   field.addEventListener('keydown', (/** @type {KeyboardEvent} */ e) => { if (e.altKey && e.code === 'KeyX') escaped.click(); });
+  /** @param {string} text */
+  const read = text => escaped.checked ? unescape(text) : text;
   return {
     element: h('div', 'bytes', h('label', {}, h('b', {}, label), hint && ' ' + hint, field),
       h('label', {class: 'escapes', title: 'Read \\xff, \\n and \\\\ as redis-cli does (Alt X)'}, escaped, '\\x escapes')),
     field,
-    value: () => escaped.checked ? unescape(field.value) : field.value,
+    value: () => read(field.value),
+    lines: () => field.value.split('\n').map(read),
   };
 }

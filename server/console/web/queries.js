@@ -1,8 +1,9 @@
 // Live queries: their totals, and those that have taken the most time.
 
 import {command, map} from './api.js';
-import {h, attempt, poll} from './dom.js';
-import {show} from './text.js';
+import {h} from './dom.js';
+import {show, words, prose, cut} from './text.js';
+import {refreshing} from './refresh.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, bytes, percent} from './format.js';
@@ -15,12 +16,12 @@ const listed = 500;
 const figure = (name, title, cell) => ({name, title, cell, number: true});
 
 /** @param {Row} q */
-const words = q => show([...q.keys, ...q.args].join(' ').slice(0, 200));
+const call = q => cut(words([...q.keys, ...q.args]), 200);
 
 const columns = [
   {name: 'function', title: 'Function', class: 'value', cell: (/** @type {Row} */ q) => h('a', {href: link('functions', q.function)}, show(q.function))},
-  {name: 'call', title: 'Keys and arguments', class: 'value', value: words, cell: (/** @type {Row} */ q) =>
-    [h('code', {}, words(q)), q.db ? ` in database ${q.db}` : '', q.error ? h('small', 'below', show(q.error)) : '']},
+  {name: 'call', title: 'Keys and arguments', class: 'value', value: call, cell: (/** @type {Row} */ q) =>
+    [h('code', {}, call(q)), q.db ? ` in database ${q.db}` : '', q.error ? h('small', 'below', prose(q.error)) : '']},
   {name: 'user', title: 'User', cell: (/** @type {Row} */ q) => show(q.user)},
   figure('subscribers', 'Subscribers', q => number(q.subscribers)),
   figure('runs', 'Runs', q => number(q.runs)),
@@ -51,6 +52,7 @@ function figures(now, before) {
 export function open(main) {
   const result = h('div'), summary = h('div', 'figures');
   const list = table(/** @type {any} */ ({columns, sort: '-usec', rowClass: (/** @type {Row} */ q) => q.error ? 'bad' : '',
+    key: (/** @type {Row} */ q) => words([q.function, q.db, q.user, ...q.keys, ...q.args]),
     empty: 'No client has subscribed to a live query on this node.'}));
   /** @type {Row | undefined} */
   let before;
@@ -60,10 +62,8 @@ export function open(main) {
     list.show(rows.map(q => ({...q, mean: q.runs ? q.usec / q.runs : null})));
     const now = await totals();
     summary.replaceChildren(...figures(now, before));
-    result.replaceChildren();
     before = now;
   };
   main.append(h('h1', {}, 'Live queries'), result, summary, list.element);
-  attempt(result, load);
-  return poll(2000, () => attempt(result, load));
+  return refreshing(result, 2000, load).close;
 }

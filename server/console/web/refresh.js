@@ -9,9 +9,10 @@ const marks = new Map();
 /** Marks the open view as old. An empty text takes the source's mark away. @param {unknown} source @param {string} text @returns {void} */
 export function markOld(source, text) {
   if (text) marks.set(source, text); else marks.delete(source);
-  const banner = document.getElementById('old') ?? document.body.appendChild(h('p', {id: 'old', role: 'alert'}));
+  const banner = document.getElementById('old') ?? document.body.appendChild(h('p', {id: 'old', role: 'alert', hidden: true}));
   const [first = ''] = marks.values();
-  if (banner.textContent !== first) banner.textContent = first;
+  if (banner.textContent === first) return;
+  banner.textContent = first;
   banner.hidden = !first;
   document.body.classList.toggle('old', !!first);
 }

@@ -1,14 +1,16 @@
 // Triggers, timers, cron jobs and stream consumers, and the dead letters of one of them.
 
-import {run, command, map, session} from './api.js';
-import {h, attempt, toast, poll} from './dom.js';
-import {show} from './text.js';
+import {run, command, map} from './api.js';
+import {h, attempt, toast, ask} from './dom.js';
+import {show, words, prose, cut} from './text.js';
+import {offer} from './offer.js';
+import {refreshing} from './refresh.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, seconds, ago} from './format.js';
 
 /** @typedef {Record<string, any>} Row */
-/** @typedef {(title: string, ...args: string[]) => Node | ''} Action a button that sends TRIGGER with these arguments */
+/** @typedef {(title: string, ...args: string[]) => Node} Action a button that sends TRIGGER with these arguments */
 
 /** Dead letters per page. Each may hold 64 KB, and a reply to the console at most 8 MB. */
 const page = 50;
@@ -49,10 +51,10 @@ function registrations(action, now) {
       r.library && (r.state === 'paused' ? action('Resume', 'RESUME', r.name) : action('Pause', 'PAUSE', r.name))]),
     column('kind', 'Kind', r => [r.kind, ' ', h('code', {}, show(r.prefix || r.schedule))]),
     column('library', 'Library', r => r.library && h('a', {href: link('library', r.library)}, r.library)),
-    column('owner', 'Owner', r => show(r.owner)),
+    column('owner', 'Owner', r => r.owner && show(r.owner)),
     column('calls', 'Calls', r => number(r.calls), true),
     column('errors', 'Errors', r => r.errors
-      ? h('a', {class: 'tag warn', title: show(r.last_error), href: link('functions', r.name)}, number(r.errors)) : '0', true),
+      ? h('a', {class: 'tag warn', title: prose(r.last_error), href: link('functions', r.name)}, number(r.errors)) : '0', true),
     column('jobs', 'Jobs', r => number(r.jobs), true),
     column('next_due', 'Next run', r => nextRun(r, now()), true),
     column('lag_ms', 'Lag',
@@ -67,26 +69,29 @@ function letters(action, name) {
   return [
     column('time', 'Failed', l => ago(l.time / 1000), true),
     wrapped('key', 'Key', l => show(l.key)),
-    wrapped('event', 'Event', l => show([l.event, l.entry, l.old, l.args, l.fields].flat(3).join(' ').slice(0, 200))),
-    wrapped('error', 'Error', l => show(l.error)),
+    wrapped('event', 'Event', l => cut(words([l.event || [], l.entry || [], l.old ?? [], l.args ?? [], l.fields ?? []].flat(3)), 200)),
+    wrapped('error', 'Error', l => prose(l.error)),
     column('attempts', 'Attempts', l => number(l.attempts), true),
     column('id', 'Actions', l => [action('Retry', 'DEAD', name, 'RETRY', l.id), ' ', action('Drop', 'DEAD', name, 'DROP', l.id)]),
   ];
 }
+
+/** @type {Record<string, string>} */
+const outcomes = {Pause: 'It is paused.', Resume: 'It is resumed.', Retry: 'The retry succeeded.', Drop: 'The dead letter is dropped.'};
 
 /** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
 export function open(main, [name, after = '0']) {
   const result = h('div'), pages = h('p', 'path');
   let now = 0;
   /** @type {Action} */
-  const action = (title, ...args) => session.readOnly ? '' : h('button', {onclick: () => attempt(result, async () => {
-    if (title === 'Drop' && !confirm('Drop this dead letter? It cannot be retried afterwards.')) return;
-    await command('TRIGGER', ...args);
-    toast(`${title} succeeded.`);
+  const action = (title, ...args) => offer(h('button', {onclick: () => attempt(result, async () => {
+    if (title === 'Drop' && !await ask({title: 'Drop this dead letter?', content: h('p', {}, 'It cannot be retried afterwards.'), yes: 'Drop'})) return;
+    const gone = await command('TRIGGER', ...args).finally(view.refresh) === 0;
+    toast(gone ? 'Nothing was done: this dead letter had been retried or dropped.' : outcomes[title], {bad: gone});
     result.replaceChildren();
-    await load();
-  })}, title);
-  const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: `No ${after === '0' ? '' : 'newer '}dead letters.`}
+  })}, title), ['TRIGGER', ...args.slice(0, 3)]);
+  const list = table(/** @type {any} */ (name
+    ? {columns: letters(action, name), key: (/** @type {Row} */ l) => l.id, empty: `No ${after === '0' ? '' : 'newer '}dead letters.`}
     : {columns: registrations(action, () => now), rowClass: health,
       empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
   const load = async () => {
@@ -101,7 +106,7 @@ export function open(main, [name, after = '0']) {
     pages.replaceChildren(after === '0' ? '' : h('a', {href: link('triggers', name)}, 'Oldest'), ' ',
       rows.length > page ? h('a', {href: link('triggers', name, rows[page - 1].id)}, 'Newer') : '');
   };
-  main.append(h('h1', {}, name ? `Dead letters of ${name}` : 'Triggers and jobs'), result, list.element, pages);
-  attempt(result, load);
-  return poll(5000, () => name || attempt(result, load));
+  main.append(h('h1', {}, name ? `Dead letters of ${show(name)}` : 'Triggers and jobs'), result, list.element, pages);
+  const view = refreshing(result, 5000, load);
+  return view.close;
 }

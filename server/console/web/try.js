@@ -1,24 +1,26 @@
 // "Try it": a form that calls a function or script, as a dry run or for real.
 
-import {run, command, map, session, Reply} from './api.js';
+import {runToShow, map, Reply} from './api.js';
 import {h, attempt, toast} from './dom.js';
-import {show} from './text.js';
+import {words, prose} from './text.js';
+import {bytesInput} from './input.js';
+import {offer} from './offer.js';
 import {reply} from './reply.js';
-import {header, isScript} from './header.js';
+import {buildKeys, isScript} from './header.js';
 
 /** @typedef {{label: string, hint?: string, many?: boolean, optional?: boolean, fallback?: string}} Field */
 
 /** @param {Field[]} fields */
 function inputs(fields) {
-  const boxes = fields.map(f => h(f.many ? 'textarea' : 'input', {spellcheck: 'false', autocapitalize: 'off',
+  const boxes = fields.map(f => bytesInput({label: f.label, hint: f.hint, lines: f.many,
     placeholder: f.many ? 'one per line' : f.fallback}));
   return {
-    labels: fields.map((f, i) => h('label', {}, h('b', {}, f.label), f.hint && ' ' + f.hint, boxes[i])),
+    labels: boxes.map(box => box.element),
     /** Optional fields at the end are left out if they are empty. */
     values() {
       let n = fields.length;
-      while (n && fields[n - 1].optional && !boxes[n - 1].value) n--;
-      return fields.slice(0, n).flatMap((f, i) => f.many ? boxes[i].value.split('\n') : boxes[i].value || f.fallback || '');
+      while (n && fields[n - 1].optional && !boxes[n - 1].value()) n--;
+      return fields.slice(0, n).flatMap((f, i) => f.many ? boxes[i].lines() : boxes[i].value() || f.fallback || '');
     },
   };
 }
@@ -34,34 +36,40 @@ export function tryIt(name, source) {
   /** call returns the words of FCALL that follow the name. */
   async function call() {
     const Keys = keys.values(), Args = args.values();
-    const all = templates ? (await header(name, source(), {Prefix: prefix.values()[0], Keys, Args})).built : Keys;
+    const all = templates ? await buildKeys(name, source(), prefix.values()[0], Keys, Args) : Keys;
     return [all.length, ...all, ...Args];
   }
   const answer = (/** @type {unknown} */ r) => r instanceof Reply && declared.includes(r.message.split(' ')[0])
-    ? h('p', {}, h('code', {}, show(r.message)), h('span', 'tag', 'declared error')) : reply(r);
+    ? h('p', {}, h('code', {}, prose(r.message)), h('span', 'tag', 'declared error')) : reply(r);
 
-  const real = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
-    const [r] = await run([isCommand ? [name, ...args.values()] : [isScript(name) ? 'EVALSHA' : 'FCALL', name, ...await call()]]);
+  const verb = isScript(name) ? 'EVALSHA' : 'FCALL';
+  const real = h('button', {onclick: () => attempt(result, async () => {
+    const r = await runToShow(isCommand ? [name, ...args.values()] : [verb, name, ...await call()]);
     result.replaceChildren(h('h3', {}, 'Reply'), answer(r));
     if (!(r instanceof Reply)) toast(`${isScript(name) ? 'The script' : name} has run.`);
   })}, 'Run for real');
   const dry = h('button', {class: 'main', onclick: () => attempt(result, async () => {
+    const explained = await runToShow(['SCRIPT', 'EXPLAIN', isScript(name) ? source() : `#!lua function=${name}\n`, ...await call()]);
+    if (explained instanceof Reply) throw explained;
     /** @type {Record<string, any>} */
-    const r = map(await command('SCRIPT', 'EXPLAIN', isScript(name) ? source() : `#!lua function=${name}\n`, ...await call()));
-    const writes = r.effects.map((/** @type {string[]} */ e) => h('li', {}, h('code', {}, e.map(show).join(' '))));
+    const r = map(explained);
+    const writes = r.effects.map((/** @type {unknown} */ e) => h('li', {}, Array.isArray(e) ? h('code', {}, words(e)) : reply(e)));
     result.replaceChildren(h('h3', {}, 'Dry-run reply'), answer(r.result), h('h3', {}, 'Dry-run writes'),
       r.rolled_back ? h('p', 'empty', 'Nothing: the error rolls back all writes.') :
       writes.length ? h('ol', 'commands', writes) : h('p', 'empty', 'Nothing.'));
   })}, 'Dry run');
   draw();
+  offer(real, [verb, name, 0]);
   return {
-    element: h('section', 'try', h('h2', {}, 'Try it'), purpose, form, returns, h('p', {}, dry, ' ', real), result),
+    element: h('section', 'try', h('h2', {}, 'Try it'), purpose, form, returns,
+      h('p', {}, offer(dry, ['SCRIPT', 'EXPLAIN']), ' ', real), result),
     // A library's command has its keys among the arguments, and no dry run.
     asCommand() {
       if (isCommand) return;
       [isCommand, templates, args] = [true, false, any('Arguments')];
       draw();
       dry.remove();
+      offer(real, [name]);
     },
     describe(about) {
       purpose.textContent = about.purpose;
