@@ -41,6 +41,8 @@ type session struct {
 	mu   sync.Mutex
 	used time.Time
 	free []*conn // connections that no request uses
+
+	requests requestIDs
 }
 
 // sessions are all sessions by id.
@@ -110,6 +112,7 @@ func (l *sessions) tidy(now time.Time) {
 			s.end()
 		case idle > connIdle:
 			s.release()
+			s.requests.clear()
 		}
 	}
 }
@@ -199,11 +202,15 @@ func (c *Console) verify(s *session) (rules string, err error) {
 	return rules, nil
 }
 
-// with is withCookie for a session whose login is still valid.
+// with is withCookie for a session whose login is still valid. It refuses a request that has arrived before.
 func (c *Console) with(v view) http.HandlerFunc {
 	return c.withCookie(func(w http.ResponseWriter, r *http.Request, s *session) {
 		if _, err := c.verify(s); err != nil {
 			fail(w, status(err), err)
+			return
+		}
+		if s.requests.repeated(r.Header.Get("X-Request")) {
+			fail(w, http.StatusBadGateway, errLostAnswer)
 			return
 		}
 		v(w, r, s)

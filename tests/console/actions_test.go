@@ -120,7 +120,8 @@ func testDeadLetterGone(t *testing.T, browser context.Context, s *site) {
 	p.click("Drop")
 	s.do(t, "TRIGGER DEAD outbox DROP")
 	p.click("Drop")
-	p.sees("Nothing was done")
+	p.sees("no such dead letter")
+	p.lacks("is dropped")
 }
 
 func testPastedLines(t *testing.T, browser context.Context, s *site) {
@@ -152,7 +153,7 @@ func testPastedLines(t *testing.T, browser context.Context, s *site) {
 	s.client.Want("safe", "GET keepme")
 }
 
-// testCutReply loses the reply of a command that has run.
+// testCutReply loses the reply of a command that has run. Chromium then sends the request again by itself.
 func testCutReply(t *testing.T, browser context.Context, s *site) {
 	proxy := tcpproxy.Start(t, "127.0.0.1:"+s.port, tcpproxy.Options{})
 	p := newTab(t, browser)

@@ -34,6 +34,7 @@ export async function request(path, body, token = session.token) {
   if (body !== undefined) {
     options.method = 'POST';
     options.headers['Content-Type'] = 'application/json';
+    options.headers['X-Request'] = crypto.getRandomValues(new BigUint64Array(1))[0]; // a browser may send a request twice
     options.body = JSON.stringify(body);
   }
   let response, answer;

@@ -53,7 +53,7 @@ export async function attempt(where, f) {
   }
 }
 
-const explain = e => e.message + (e.unknown ? ' A change that was sent may or may not have been made.' : '');
+const explain = e => e.unknown ? e.message.replace(/\.?$/, '. A change that was sent may or may not have been made.') : e.message;
 
 // toast tells at the bottom of the page what has been done. It may offer one more action, for as long as it stays. If run throws, the
 // toast shows the error, and the action can be tried again.

@@ -86,8 +86,8 @@ export function open(main, [name, after = '0']) {
   /** @type {Action} */
   const action = (title, ...args) => offer(h('button', {onclick: () => attempt(result, async () => {
     if (title === 'Drop' && !await ask({title: 'Drop this dead letter?', content: h('p', {}, 'It cannot be retried afterwards.'), yes: 'Drop'})) return;
-    const gone = await command('TRIGGER', ...args).finally(view.refresh) === 0;
-    toast(gone ? 'Nothing was done: this dead letter had been retried or dropped.' : outcomes[title], {bad: gone});
+    await command('TRIGGER', ...args).finally(view.refresh);
+    toast(outcomes[title]);
     result.replaceChildren();
   })}, title), ['TRIGGER', ...args.slice(0, 3)]);
   const list = table(/** @type {any} */ (name
