@@ -2,7 +2,7 @@ package server
 
 // The compare-and-set of the console's key pages. The loop runs this file.
 //
-// A script would need permission for EVAL, and a transaction for MULTI, and WATCH fails as long as anything in the key changes. This command
+// A script needs permission for EVAL, and a transaction for MULTI. WATCH also fails as long as anything in the key changes. This command
 // needs no permission, because the user's rules decide on each of its steps. It is not in the table, so no rule or listing names it.
 
 import (

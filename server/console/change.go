@@ -43,7 +43,7 @@ type change struct {
 type outcome struct {
 	Failed  int               // the index of a step. Those after the page's belong to Delete or Restore
 	Replies []json.RawMessage // of all steps, or of the one that has failed
-	Problem string            // "too large" to be kept, "expired" before it was restored, or ""
+	Problem string            // why Delete cannot keep the value, or why Restore has no effect
 
 	payload []byte // the reply of Delete's DUMP, which the page does not get
 }
@@ -99,7 +99,7 @@ func (c *Console) change(w http.ResponseWriter, r *http.Request, s *session) {
 
 func (c *Console) deleteKey(r *http.Request, s *session, ask change) (outcome, error) {
 	if !c.deleted.reserve() {
-		return outcome{Failed: len(ask.Steps), Problem: "too large"}, nil
+		return outcome{Failed: len(ask.Steps), Problem: "the console already holds too many deleted keys"}, nil
 	}
 	defer c.deleted.unreserve()
 	expiry, dump := len(ask.Steps), len(ask.Steps)+1
@@ -109,7 +109,9 @@ func (c *Console) deleteKey(r *http.Request, s *session, ask change) (outcome, e
 	switch {
 	case err != nil:
 	case result.Failed == dump && string(result.Replies[0]) == fmt.Sprintf(`{"error":%q}`, server.ErrStepTooLarge):
-		result.Problem = "too large"
+		result.Problem = "it is too large to keep"
+	case result.Failed == dump:
+		result.Problem = "DUMP cannot copy it"
 	case result.Failed < 0:
 		var at json.Number // a number or a string
 		json.Unmarshal(result.Replies[expiry], &at)
@@ -143,7 +145,7 @@ func (c *Console) restoreKey(r *http.Request, s *session, ask change) (outcome, 
 		key.forget()
 		result.Replies = nil
 	case result.Failed == len(ask.Steps)-1 && string(result.Replies[0]) == "0":
-		result.Problem = "expired"
+		result.Problem = "The time to live of the key has passed."
 	}
 	return result, err
 }

@@ -107,6 +107,25 @@ func TestChangeLosesNoWrite(t *testing.T) {
 	b.wantPart(b.run("HGET", "k", "n"), fmt.Sprintf(`"%d"`, total))
 }
 
+// A change that meets the key of a preempted script runs again after it, and compares the script's result.
+func TestChangeWaitsForScript(t *testing.T) {
+	b := newConsole(t, Options{}, "SET k old")
+	b.login("", "")
+	client := respclient.New(b.console.server.Load().Dial())
+	defer client.Close()
+	client.Send("EVAL", "redis.call('SET', KEYS[1], 'half') for i = 1, 5e6 do end redis.call('SET', KEYS[1], 'whole')", "1", "k")
+	if err := client.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for {
+		answer := b.change(change{}, "GET k => =half", "SET k mine")
+		if !strings.Contains(answer, `["old"]`) {
+			b.wantPart(answer, `"Failed":0,"Replies":["whole"]`)
+			return
+		}
+	}
+}
+
 func TestChangeWithoutMemory(t *testing.T) {
 	b := newConsole(t, Options{}, "HSET k f 1 g 2", "CONFIG SET maxmemory 1")
 	b.login("", "")
@@ -162,7 +181,7 @@ func TestKeyTooLargeToKeep(t *testing.T) {
 	if _, err := client.Do("SET", "k", string(noise)); err != nil {
 		t.Fatal(err)
 	}
-	b.wantPart(b.change(change{Delete: "1"}), `"Problem":"too large"`)
+	b.wantPart(b.change(change{Delete: "1"}), "too large to keep")
 	b.wantPart(b.change(change{}, "GET k => =small", "DEL k"), server.ErrStepTooLarge.Error())
 	b.wantPart(b.run("EXISTS", "k"), "1")
 }

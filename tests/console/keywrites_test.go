@@ -191,6 +191,7 @@ func testEditOfBusyKey(p keyPage) {
 	p.click("Save")
 	p.sees("a is changed")
 	p.undo("Change undone")
+	p.until(`document.querySelector('td.value .text')?.textContent === 'old'`)
 	p.deleteRow(0, 1)
 	p.sees("a is deleted")
 }
@@ -339,6 +340,22 @@ func testDeleteKey(p keyPage) {
 	p.click("Delete")
 	p.sees("The key no longer exists")
 	p.lacks("is deleted")
+
+	// The answer to the deletion is lost, and then the request to undo it.
+	p.show("cut", "SET cut v")
+	p.eval(`(send => {
+		let changes = 0;
+		window.fetch = async (path, options) => {
+			if (path !== 'change' || ++changes > 2) return send(path, options);
+			if (changes === 1) await send(path, options);
+			throw new TypeError('cut');
+		};
+	})(fetch)`)
+	p.click("Delete")
+	p.sees("cut may or may not be deleted", "The key does not exist")
+	p.undo("Undo failed")
+	p.undo("Key restored")
+	p.other.Want("v", "GET cut")
 
 	p.show("huge", "SETRANGE huge 20000000 x")
 	p.click("Delete")

@@ -36,8 +36,8 @@ export class Conflict extends Error {
   }
 }
 
-/** TooLarge says that a key was not deleted, because its value could not be kept for Undo. */
-export class TooLarge extends Error {}
+/** NotKept says that a key was not deleted, and why its value cannot be kept for Undo. */
+export class NotKept extends Error {}
 
 /** Writes a value for a message. @param {Scalar} value @returns {string} */
 export const brief = value => cut(show(value), 200);
@@ -78,8 +78,7 @@ export async function change({db, key}, steps, more) {
   const {Failed, Replies, Problem} = await request('change', {DB: db, Key: toBytes(key), Steps, ...more});
   const replies = decode(Replies ?? []), [found] = replies, step = steps[Failed];
   if (Failed < 0) return replies;
-  if (Problem === 'too large') throw new TooLarge();
-  if (Problem === 'expired') throw new Error('The time to live of the key has passed.');
+  if (Problem) throw more?.Delete ? new NotKept(Problem) : new Error(Problem);
   if (!(found instanceof Reply)) throw step ? new Conflict(step, found) : new Error('The key no longer exists.');
   if (found.message.startsWith('WRONGTYPE')) throw new Error('Another client has replaced the key by one of another type.');
   throw found.message === 'ERR the value is too large' && step?.expect !== undefined ? new Conflict(step) : found;

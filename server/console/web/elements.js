@@ -86,13 +86,13 @@ export const removals = {
     steps: [{run: ['XDEL', key, id], expect: 1, problem: () => `There is no entry ${id} any more.`}]}),
 };
 
-/** Returns an Undo whose conflict also shows the value that it would write. @param {KeyView} view @param {Step[]} steps @param {string} [value] */
+/** Returns an Undo whose conflict shows the value that it keeps. @param {KeyView} view @param {Step[]} steps @param {string} [value] */
 const undo = (view, steps, value) => () => change(view, steps).catch(e => {
   if (e instanceof Conflict && value !== undefined) e.message += ` Undo would restore ${brief(value)}.`;
   throw e;
 });
 
-/** Permissions depend only on the command and the key, so all rows share one answer. @param {Step[]} steps @returns {(string|number)[][]} */
+/** Permissions depend only on the command and the key, so all rows share one answer. @param {Step[]} steps */
 const needs = steps => commands(steps).map(command => command.slice(0, 2));
 
 /**
@@ -105,7 +105,7 @@ export function editButton(view, cell, place, seen, start = seen) {
   const text = place.text ?? (reply => reply);
   function edit() {
     const shown = [...cell.childNodes], input = bytesInput({label: 'New value', value: start, lines: true}), result = h('div');
-    const theirs = h('div', 'theirs'), button = h('button', {class: 'main', onclick: () => attempt(result, save)}, 'Save');
+    const theirs = h('p'), button = h('button', {class: 'main', onclick: () => attempt(result, save)}, 'Save');
     let before = seen;
     async function save() {
       const guard = holds(place, before), old = String(text(before));
@@ -123,11 +123,15 @@ export function editButton(view, cell, place, seen, start = seen) {
       }
     }
     const cancel = h('button', {onclick: () => before === seen ? cell.replaceChildren(...shown) : view.reload()}, 'Cancel');
-    cell.replaceChildren(input.element, result, theirs, h('p', {}, button, ' ', cancel));
+    cell.replaceChildren(h('div', 'editing', input.element, result, theirs, h('p', {}, button, ' ', cancel)));
     input.field.focus();
   }
   return offer(h('button', {class: 'plain edit', onclick: edit}, 'Edit'), ...needs([{run: place.read}, place.write('')]));
 }
+
+/** @param {string} name @param {string} why @returns {Promise<boolean>} */
+export const askWithoutUndo = (name, why) =>
+  ask({title: 'Delete without Undo?', content: h('p', {}, `${name}: there is no Undo, because ${why}.`), yes: 'Delete for good'});
 
 /**
  * Returns a button that deletes an element.
@@ -139,8 +143,7 @@ export function deleteButton(view, result, {name, steps, back, value}) {
   async function remove() {
     const undoable = back && await may(...needs(back([])));
     const why = back ? 'you may not add it again' : 'a stream cannot take an entry back';
-    if (!undoable && !await ask({title: 'Delete without Undo?', content: h('p', {}, `${name}: there is no Undo, because ${why}.`),
-      yes: 'Delete for good'})) return;
+    if (!undoable && !await askWithoutUndo(name, why)) return;
     const [expiry, ...replies] = await change(view, all), type = replies.pop();
     if (!undoable) return view.done(`${name} is deleted.`);
     const [guard, ...writes] = back(replies), expire = type === 'none' && expiry > 0 ? expireAt(key, expiry) : [];

@@ -20,11 +20,11 @@ export function openKey(main, db, key) {
   const facts = h('div', 'figures'), panel = h('div'), value = h('section'), result = h('div');
   const prefix = key.match(/^.*[:/|]/s)?.[0];
   const reload = async () => { if (main.contains(value)) await attempt(result, load); };
-  const refresh = h('button', {onclick: reload}, 'Refresh'), actions = h('span', 'tools');
+  const refresh = h('button', {onclick: reload}, 'Refresh'), actions = h('span', 'tools', refresh);
   let latest = 0;
   main.append(h('p', 'path', h('a', {href: link('keys', db)}, 'All keys'),
     prefix && [' ', h('a', {class: 'key', href: prefixLink(db, prefix)}, show(prefix))]),
-    h('div', 'tools', h('h1', 'key', show(key)), refresh, actions), result, facts, panel, value);
+    h('div', 'tools', h('h1', 'key', show(key)), actions), result, facts, panel, value);
 
   // done says what has been written, and offers to undo it.
   function done(text, undo, undone = 'Change undone.') {
@@ -46,7 +46,7 @@ export function openKey(main, db, key) {
     const buttons = writable ? [addButton(view), ...await keyButtons(view, ttl, expiry, f => attempt(result, f))] : [];
     if (mine !== latest) return;
     result.replaceChildren();
-    actions.replaceChildren(...buttons);
+    actions.replaceChildren(refresh, ...buttons);
     panel.replaceChildren(structure?.element ?? '');
     if (type === 'none') {
       facts.replaceChildren();

@@ -6,7 +6,8 @@ import {offer, may} from './offer.js';
 import {show, cut} from './text.js';
 import {bytes, seconds, clock} from './format.js';
 import {dialog} from './add.js';
-import {change, Conflict, TooLarge, unchanged, hasType, expireAt, commands, unique} from './change.js';
+import {askWithoutUndo} from './elements.js';
+import {change, Conflict, NotKept, unchanged, hasType, expireAt, commands, unique} from './change.js';
 
 /** @typedef {import('./change.js').Step} Step */
 /** @typedef {import('./change.js').KeyView} KeyView */
@@ -20,7 +21,7 @@ const types = new Map(Object.entries({string: ['STRLEN', 'SET'], hash: ['HLEN', 
 
 /** @typedef {(seen: import('./change.js').Scalar) => Step} Comparison */
 
-/** Returns the comparisons of a key's contents whose replies are short, however it has grown. @param {KeyView} view @returns {Comparison[]} */
+/** Returns the comparisons whose replies are short, however the key has grown. @param {KeyView} view @returns {Comparison[]} */
 function outline({key, type}) {
   const [count] = types.get(type) ?? [];
   /** @type {Comparison[]} */
@@ -83,8 +84,7 @@ function deleteKey(view, seen) {
     try {
       await change(view, guards, {Delete: id});
     } catch (e) {
-      if (e instanceof TooLarge) return 'it is too large to keep';
-      if (e instanceof Reply && e.message.startsWith('ERR')) return `it cannot be copied (${e.message})`;
+      if (e instanceof NotKept) return e.message;
       if (!(e instanceof Refused && e.unknown)) throw e;
       text = `The server did not answer: ${name} may or may not be deleted.`;
     }
@@ -93,8 +93,7 @@ function deleteKey(view, seen) {
   }
   return insist(view, seen, 'Delete anyway', async guards => {
     const why = await deleteAndKeep(guards);
-    if (!why || !await ask({title: 'Delete without Undo?', content: h('p', {}, `${name}: there is no Undo, because ${why}.`),
-      yes: 'Delete for good'})) return;
+    if (!why || !await askWithoutUndo(name, why)) return;
     await change(view, [...guards, {run: ['UNLINK', key]}]);
     await view.done(`${name} is deleted.`);
   });
@@ -105,7 +104,8 @@ const expires = (key, at) => unchanged('expiry', ['PEXPIRETIME', key], at, ms =>
 
 /** @param {KeyView} view @param {Step[]} seen @param {number} ttl @param {number|string} expiry */
 function askForTTL(view, seen, ttl, expiry) {
-  const {key, type} = view, field = h('input', {type: 'number', min: 0, value: ttl >= 0 ? Math.ceil(ttl / 1000) : '', placeholder: 'no expiry'});
+  const {key, type} = view;
+  const field = h('input', {type: 'number', min: 0, value: ttl >= 0 ? Math.ceil(ttl / 1000) : '', placeholder: 'no expiry'});
   /** @param {Step[]} guards */
   async function set(guards) {
     const lasts = field.value === '', time = {run: ['PEXPIRETIME', key]};

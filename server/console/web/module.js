@@ -13,7 +13,7 @@ function pairs(title, list) {
   if (list instanceof Reply) throw list;
   const rows = [];
   for (let i = 0; i + 1 < list.length && rows.length < mostRows; i += 2) {
-    rows.push(h('tr', {}, h('th', {scope: 'row'}, show(String(list[i]))), h('td', 'value', show(String(list[i + 1] ?? '–')))));
+    rows.push(h('tr', {}, h('th', {scope: 'row'}, show(String(list[i]))), h('td', 'value', show(list[i + 1] ?? null))));
   }
   return [h('h2', {}, title), h('table', 'value', h('tbody', {}, rows))];
 }
