@@ -135,8 +135,8 @@ export const look = (call, name, keys, ...args) => call('FCALL_RO', name, keys.l
   throw e instanceof Reply ? new Reply(`${name} was refused: ${e.message}`, {cause: e}) : e;
 });
 
-/** @param {Error} error @returns {boolean} */
-const isWrongType = error => /^WRONGTYPE /.test(/** @type {Error} */ (error.cause)?.message);
+/** codeOf returns the first word of a function's error. @param {Error} error @returns {string | undefined} */
+const codeOf = error => /** @type {Error | undefined} */ (error.cause)?.message.split(' ')[0];
 
 /** rowsOf names the values of the groups in a reply. @type {(values: any[], ...names: string[]) => any[]} */
 export const rowsOf = (values, ...names) => Array.from({length: values.length / names.length},
@@ -195,7 +195,7 @@ const readers = {
       return {limit, remaining, reset};
     } catch (e) {
       if (!(e instanceof Reply)) throw e;
-      return {reset: ttl, problem: isWrongType(e) ? '' : e.message}; // an unnamed limit may have another algorithm
+      return {reset: ttl, problem: codeOf(e) === 'WRONGTYPE' ? '' : e.message}; // an unnamed limit may have another algorithm
     }
   },
   async board(call, s, {offset, count}) {
@@ -222,7 +222,7 @@ const readers = {
 
 /** read returns a structure's state, or null if there is no such structure. It throws a Reply if it is refused. @type {Reader} */
 export const read = (call, s, page) => readers[s.kind](call, s, page).catch(e => {
-  if (isWrongType(e)) return null;
+  if (codeOf(e) === 'WRONGTYPE' || s.loose && codeOf(e) === 'CROSSSLOT') return null;
   throw e;
 });
 
@@ -238,7 +238,5 @@ export async function identify(call, s, page) {
 /** refusal explains why a structure could not be read. @param {Error} error @returns {string} */
 export function refusal({message}) {
   const sentence = message.replace(/\.?$/, '.');
-  if (/NOPERM|ACL failure/.test(message)) return `${sentence} Reading needs +@read +fcall_ro +time, and the keys.`;
-  if (/Function not found/.test(message)) return `${sentence} To replace an older library, run evald scripts load --functions.`;
-  return sentence;
+  return /NOPERM|ACL failure/.test(message) ? `${sentence} Reading needs +@read +fcall_ro +time, and the keys.` : sentence;
 }
