@@ -54,14 +54,11 @@ func readChange(w http.ResponseWriter, r *http.Request) (ask change, err error) 
 	}
 	valid := toBytes(&ask.Key)
 	for i := range ask.Steps {
-		valid = valid && toBytes(&ask.Steps[i].Expect)
-		for j := range ask.Steps[i].Run {
-			valid = valid && toBytes(&ask.Steps[i].Run[j])
-		}
+		valid = valid && toBytes(&ask.Steps[i].Expect) && allToBytes(ask.Steps[i].Run)
 	}
 	switch {
 	case !valid:
-		return ask, errors.New("an argument is not a byte string")
+		return ask, errNotBytes
 	case len(ask.Steps) > maxCommands || len(ask.Delete) > 64:
 		return ask, errors.New("the change is too long")
 	}

@@ -1,6 +1,6 @@
 // What the header comments of functions and scripts declare.
 
-import {run, request, toBytes, fromBytes} from './api.js';
+import {command, request, toBytes, fromBytes} from './api.js';
 import {h} from './dom.js';
 import {show} from './text.js';
 import {link} from './route.js';
@@ -31,7 +31,7 @@ export function declaredErrors() {
   const known = new Map();
   return name => {
     if (!known.has(name)) {
-      known.set(name, run([['SCRIPT', 'SHOW', name]]).then(([source]) => header(name, source)).then(h => h.errors, () => []));
+      known.set(name, command('SCRIPT', 'SHOW', name).then(source => header(name, source)).then(h => h.errors, () => []));
     }
     return known.get(name);
   };
