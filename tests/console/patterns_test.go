@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,6 +107,12 @@ func testBoardActions(t *testing.T, a *app) {
 		a.press(member + "\t" + score + "\r")
 	}
 	a.visit(key)
+	a.sees("the highest score first") // the stored members, which have no actions of their own
+	const raw = `[...document.querySelectorAll('main button')].filter(b => b.checkVisibility() && !b.closest('#structure'))
+		.map(b => b.innerText)`
+	if buttons := a.eval(raw); regexp.MustCompile("Add|Delete|Edit|Time to live").MatchString(buttons) {
+		t.Errorf("the page of a board offers raw writes: %s", buttons)
+	}
 	add("late", "100")
 	a.sees("late has the score 100")
 	a.showsBoard(b, 0)
@@ -114,6 +121,14 @@ func testBoardActions(t *testing.T, a *app) {
 	}
 	add("weak", "0")
 	a.refuses("weak is not on the board")
+
+	a.inRow("p9", "Set score")
+	a.check(b.Submit(ctx, "p9", 91.25, client.Set, ""))
+	a.confirm("Set")
+	a.refuses("p9 now has the score 91.25; it had 91.")
+	a.confirm("Set")
+	a.sees("p9 has the score 91.")
+	a.showsBoard(b, 0)
 
 	a.inRow("p1", "Remove")
 	a.confirm("Remove")
@@ -485,8 +500,10 @@ func testPatternsOfLargeKeyspace(t *testing.T, a *app) {
 	a.check(client.NewUnfencedMutex(a.c, "new", holding("w", 1)).TryLock(t.Context()))
 	a.refreshPatterns()
 	a.sees("The next scan is at")
-	a.click("Scan more")
-	a.sees("All 40,001 keys were scanned")
+	testwait.For(t, "a whole scan after the lock was taken", func() bool { // the one that is running may have begun earlier
+		a.eval("document.querySelector('[role=status] + button:not([hidden])')?.click()")
+		return strings.Contains(a.text(), "All 40,001 keys were scanned")
+	})
 	a.card("locks", "shop:new|w|mutex|1 h 00")
 }
 

@@ -58,6 +58,9 @@ func TestReadable(t *testing.T) {
 	for _, view := range []string{"now", "functions", "functions/coupons_take", "functions/tickets_buy", "library/coupons", "keys",
 		"keys/0/lb%3A%7Bchess%7D", "keys/0/orders", "uses", "cluster", "slow", "clients", "users"} {
 		p.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf("location.hash = %q", "#/"+view)))
+		if view == "uses" {
+			p.sees("keys were scanned")
+		}
 		p.settled()
 		for _, width := range []int64{1280, 390} {
 			p.do(chromedp.EmulateViewport(width, 800))

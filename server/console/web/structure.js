@@ -7,7 +7,7 @@ import {bytesInput} from './input.js';
 import {offer} from './offer.js';
 import {link, where, setParameter} from './route.js';
 import {clock, percent, none} from './format.js';
-import {recognizer, membersOf, batching, identify, refusal, fcall, firstKeys, boardKeys} from './patterns.js';
+import {recognizer, membersOf, batching, identify, refusal, look, fcall, firstKeys, boardKeys} from './patterns.js';
 import {action, perform, release, releaseKeys, deleteAll, brief, counted} from './actions.js';
 import {deadJobs, deadColumns} from './queues.js';
 import {exact, left, remaining, holdOf, ruleField} from './figures.js';
@@ -108,14 +108,27 @@ function setScore(place, keys, member, score) {
   /** @type {(reply: [number, string, number]) => import('./actions.js').Outcome} */
   const outcome = ([applied, stands, rank]) => rank < 0 ? [false, `${brief(name.value())} is not on the board: its score is below the cap.`]
     : [!!applied, `${applied ? '' : 'Nothing was changed: '}${brief(name.value())} has the score ${stands}.`];
+  /** The scores that the user has seen, by member. @type {Map<string, string|null>} */
+  const seen = new Map([[member, score || null]]);
+  /** checkScore throws once if a member has another score than the user has seen. @param {string} who */
+  async function checkScore(who) {
+    const [, current] = await look(place.call, 'lb_rank', keys, who), before = seen.get(who) ?? null;
+    seen.set(who, current);
+    if (current === before || current !== null && Number(current) === Number(before ?? NaN)) return; // 0.1 has two spellings
+    const now = current === null ? 'has left the board' : `${before === null ? 'already' : 'now'} has the score ${current}`;
+    throw new Error(`${brief(who)} ${now}${before === null ? '' : `; it had ${before}`}. Press Set again to go ahead.`);
+  }
   /** @param {Event} e */
   const onsubmit = e => {
     e.preventDefault();
-    return attempt(result, () => perform({...place, reload: () => { box.close(); return place.reload(); }},
-      [fcall('lb_submit', keys, name.value(), points.value.trim(), 'set')], outcome));
+    return attempt(result, async () => {
+      await checkScore(name.value());
+      await perform({...place, reload: () => { box.close(); return place.reload(); }},
+        [fcall('lb_submit', keys, name.value(), points.value.trim(), 'set')], outcome);
+    });
   };
   const box = h('dialog', {onclose: () => box.remove()}, h('h2', {}, 'Set a score'), h('form', {onsubmit}, name.element,
-    h('label', {}, 'Score; it replaces any that the member has', points), result,
+    h('label', {}, 'Score', points), result,
     h('button', 'main', 'Set'), ' ', h('button', {type: 'button', onclick: () => box.close()}, 'Cancel')));
   document.body.append(box);
   box.showModal();

@@ -51,8 +51,8 @@ function usesOf(db) {
         {name: 'id', title: 'Held by', class: 'value', cell: (/** @type {any} */ r) => show(r.id)},
         {name: 'kind', title: 'Kind', value: (/** @type {any} */ r) => holdOf(r.s.kind, r)},
         figure('ttl', 'Expires in', r => left(r.ttl), r => r.ttl < 0 ? Infinity : r.ttl)]},
-    {id: 'limits', title: 'Limits', kinds: ['limit'], sort: '-used', columns: [named('Limit'),
-      figure('used', 'Remaining', r => r.limit ? gauge(used(r), remaining(r), used(r) > .8) : none, used),
+    {id: 'limits', title: 'Limits', kinds: ['limit'], sort: 'remaining', columns: [named('Limit'),
+      figure('remaining', 'Remaining', r => r.limit ? gauge(used(r), remaining(r), used(r) > .8) : none, r => -used(r)),
       figure('reset', 'Resets in', r => left(r.reset))]},
     {id: 'boards', title: 'Boards', kinds: ['board'], sort: '-total', rows: state => [{...state, ...state.rows[0]}],
       columns: [named('Board', 'board'),
@@ -158,7 +158,7 @@ function deadList(place, call) {
 
 /** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
 export function open(main, [number = '0']) {
-  const db = Number(number), call = batching(db), result = h('div'), status = h('span', {class: 'count', role: 'status'});
+  const db = Number(number), call = batching(db), result = h('div'), status = h('span', {class: 'count', role: 'status'}, 'Scanning …');
   let cursor = '0', seen = 0, hurry = budget, updatedAt = 0, closed = false;
   /** The last scan that ended. @type {{keys: number, at: number} | undefined} */
   let ended;
@@ -167,7 +167,7 @@ export function open(main, [number = '0']) {
   const cards = usesOf(db).map(use => new Card(use, call, use.id === 'limits' ? ruleField(reload) : undefined));
   const cardOf = Object.fromEntries(cards.flatMap(card => card.use.kinds.map(kind => [kind, card])));
   const dead = deadList({db, result, reload}, call);
-  const grid = h('div', {class: 'pair uses', hidden: true}, cards.map(card => card.element), dead.element);
+  const grid = h('div', {class: 'pair uses', hidden: true}, cards[0].element, dead.element, cards.slice(1).map(card => card.element));
   main.append(h('h1', {}, 'Patterns'), h('p', 'tools', status, more), result, grid);
 
   // scan continues for a second at most, so that the figures stay current.
