@@ -59,7 +59,7 @@ func TestReadable(t *testing.T) {
 		"keys/0/lb%3A%7Bchess%7D", "keys/0/orders", "uses", "cluster", "slow", "clients", "users"} {
 		p.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf("location.hash = %q", "#/"+view)))
 		if view == "uses" {
-			p.sees("keys were scanned")
+			p.sees("Locks held")
 		}
 		p.settled()
 		for _, width := range []int64{1280, 390} {

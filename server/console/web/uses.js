@@ -202,7 +202,7 @@ export function open(main, [number = '0']) {
     for (const card of cards) card.draw();
     status.textContent = progress(size);
     more.hidden = cursor === '0' || hurry > 0;
-    grid.hidden = false;
+    grid.hidden = !ended && seen < 5e4; // the tables would jump while they fill
     if (hurry) view.refresh();
   }
 
