@@ -131,6 +131,11 @@ func testBoardActions(t *testing.T, a *app) {
 	a.showsBoard(b, 0)
 
 	a.inRow("p1", "Remove")
+	a.check(b.Submit(ctx, "p1", 99.5, client.Set, ""))
+	a.confirm("Remove")
+	a.refuses("Nothing was removed: p1 now has the score 99.5; it had 99.")
+	a.showsBoard(b, 0)
+	a.inRow("p1", "Remove")
 	a.confirm("Remove")
 	a.sees("p1 is removed")
 	if standing, err := b.Rank(ctx, "p2"); standing.Rank != 2 {

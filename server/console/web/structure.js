@@ -7,7 +7,7 @@ import {bytesInput} from './input.js';
 import {offer} from './offer.js';
 import {link, where, setParameter} from './route.js';
 import {clock, percent, none} from './format.js';
-import {recognizer, membersOf, batching, identify, refusal, look, fcall, firstKeys, boardKeys} from './patterns.js';
+import {recognizer, membersOf, batching, identify, refusal, fcall, firstKeys, boardKeys} from './patterns.js';
 import {action, perform, release, releaseKeys, deleteAll, brief, counted} from './actions.js';
 import {deadJobs, deadColumns} from './queues.js';
 import {exact, left, remaining, holdOf, ruleField} from './figures.js';
@@ -102,6 +102,23 @@ function sessions(place, s, {total, rows}) {
     {title: 'Expires', number: true, cell: r => clock(r.expires, true)}, {title: 'Actions', cell: revoke}]}};
 }
 
+// No client writes between the two calls. The scores are compared as numbers, since 0.1 has two spellings.
+const guardedCall = `-- @name console_board
+local board = redis.require('leaderboard')
+local score = board.lb_rank(KEYS, {ARGV[1]})[2]
+if tonumber(score or '') ~= tonumber(ARGV[2]) then return {0, score} end
+return {1, board[ARGV[3]](KEYS, {ARGV[1], unpack(ARGV, 4)})}`;
+
+/**
+ * ifScore calls a function for a member that still has the score seen. It replies 1 and the function's reply, or 0 and the score.
+ * @type {(keys: string[], member: string, seen: string|null, name: string, ...args: string[]) => (string|number)[]}
+ */
+const ifScore = (keys, member, seen, name, ...args) => ['EVAL', guardedCall, keys.length, ...keys, member, seen ?? '', name, ...args];
+
+/** @type {(member: string, before: string|null, now: string|null) => string} */
+const changedScore = (member, before, now) => `${brief(member)} ` + (before === null ? `already has the score ${now}.`
+  : `${now === null ? 'has left the board' : `now has the score ${now}`}; it had ${before}.`);
+
 /** setScore shows a form until the board has answered. @type {(place: Place, keys: string[], member: string, score: string) => void} */
 function setScore(place, keys, member, score) {
   const name = bytesInput({label: 'Member', value: member}), points = h('input', {value: score, required: true}), result = h('div');
@@ -110,22 +127,16 @@ function setScore(place, keys, member, score) {
     : [!!applied, `${applied ? '' : 'Nothing was changed: '}${brief(name.value())} has the score ${stands}.`];
   /** The scores that the user has seen, by member. @type {Map<string, string|null>} */
   const seen = new Map([[member, score || null]]);
-  /** checkScore throws once if a member has another score than the user has seen. @param {string} who */
-  async function checkScore(who) {
-    const [, current] = await look(place.call, 'lb_rank', keys, who), before = seen.get(who) ?? null;
-    seen.set(who, current);
-    if (current === before || current !== null && Number(current) === Number(before ?? NaN)) return; // 0.1 has two spellings
-    const now = current === null ? 'has left the board' : `${before === null ? 'already' : 'now'} has the score ${current}`;
-    throw new Error(`${brief(who)} ${now}${before === null ? '' : `; it had ${before}`}. Press Set again to go ahead.`);
-  }
   /** @param {Event} e */
   const onsubmit = e => {
     e.preventDefault();
-    return attempt(result, async () => {
-      await checkScore(name.value());
-      await perform({...place, reload: () => { box.close(); return place.reload(); }},
-        [fcall('lb_submit', keys, name.value(), points.value.trim(), 'set')], outcome);
-    });
+    const who = name.value(), before = seen.get(who) ?? null;
+    return attempt(result, () => perform({...place, reload: () => { box.close(); return place.reload(); }},
+      [ifScore(keys, who, before, 'lb_submit', points.value.trim(), 'set')], ([same, reply]) => {
+        if (same) return outcome(reply);
+        seen.set(who, reply);
+        throw new Error(`${changedScore(who, before, reply)} Press Set again to go ahead.`);
+      }));
   };
   const box = h('dialog', {onclose: () => box.remove()}, h('h2', {}, 'Set a score'), h('form', {onsubmit}, name.element,
     h('label', {}, 'Score', points), result,
@@ -139,11 +150,12 @@ function board(place, s, state) {
   const {order, ranks, ties, total, rows} = state, keys = boardKeys(s, state);
   /** @type {(label: string, member: string, score: string) => HTMLElement} */
   const set = (label, member, score) =>
-    offer(h('button', {onclick: () => setScore(place, keys, member, score)}, label), fcall('lb_submit', keys, '', 0));
-  /** @param {{member: string}} row */
-  const remove = ({member}) => action(place, {label: 'Remove', commands: [fcall('lb_remove', keys, member)],
+    offer(h('button', {onclick: () => setScore(place, keys, member, score)}, label), ifScore(keys, '', null, 'lb_submit'));
+  /** @param {{member: string, score: string}} row */
+  const remove = ({member, score}) => action(place, {label: 'Remove', commands: [ifScore(keys, member, score, 'lb_remove')],
     question: [`Remove ${brief(member)}?`, 'Its score and metadata are deleted. This cannot be undone.'],
-    outcome: n => n ? [true, `${brief(member)} is removed.`] : [false, `Nothing was removed: ${brief(member)} had left the board.`]});
+    outcome: ([same, now]) => same ? [true, `${brief(member)} is removed.`]
+      : [false, `Nothing was removed: ${changedScore(member, score, now)}`]});
   return {title: 'Board',
     figures: {Members: exact(total), Order: order === 'asc' ? 'lowest first' : 'highest first', Ranks: ranks,
       Ties: ties === 'first' ? 'first come' : 'by name'},
