@@ -28,7 +28,7 @@ func (l *errorLog) subcommands() []command.Spec {
 	return []command.Spec{
 		{Name: "errors", Arity: -2, Since: "extension", Do: adminOnly(l.scriptErrors),
 			Flags: flags | command.Diagnostic, Categories: categories,
-			Syntax:     "[sha1 | function] [RESET]",
+			Syntax:     "[sha1 | function] [RESET | REPORT]",
 			Summary:    "Returns or clears the log of failed scripts, functions and Lua commands.",
 			Complexity: "O(N) with N being the length of the log"},
 		{Name: "record", Arity: 4, Since: "extension", Do: adminOnly(l.scriptRecord),
@@ -59,14 +59,11 @@ func adminOnly(do command.Handler) command.Handler {
 	}
 }
 
-// scriptErrors replies the groups, the newest first. SCRIPT ERRORS [name] [RESET]
+// scriptErrors replies the groups, the newest first. SCRIPT ERRORS [name] [RESET | REPORT]
 func (l *errorLog) scriptErrors(c *command.Ctx) error {
-	names, reset := c.Args[2:], c.Is(len(c.Args)-1, "reset")
-	if reset {
-		names = names[:len(names)-1]
-	}
-	if len(names) > 1 {
-		return command.ErrSyntax
+	names, reset, err := nameAndReset(c)
+	if err != nil {
+		return err
 	}
 	var versions []*script
 	if len(names) > 0 {

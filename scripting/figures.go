@@ -105,16 +105,21 @@ func (r *Runtime) statsOf(name string) *stats {
 	return nil
 }
 
+// labelOf returns the label of a script, or the name of a function.
+func (r *Runtime) labelOf(name string) string {
+	if s := r.cachedScript(name); s != nil {
+		return r.label(s)
+	}
+	return name
+}
+
 // Busiest returns the counters of the scripts and functions that have run for the longest time in all, in any order.
 func (r *Runtime) Busiest() []Figures {
 	list := make([]Figures, 0, len(r.busiest.names))
 	for _, name := range r.busiest.names {
 		if st := r.statsOf(name); st != nil && st.usage.Calls > 0 {
 			f := Figures{Name: name, Usage: st.usage, Errors: map[string]uint64{}, RolledBack: st.rolled, Killed: st.killed}
-			f.Waits, f.Label = st.waits, name
-			if s := r.cachedScript(name); s != nil {
-				f.Label = r.label(s)
-			}
+			f.Waits, f.Label = st.waits, r.labelOf(name)
 			f.Usage.Buckets = slices.Clone(f.Usage.Buckets)
 			for code, e := range r.shownErrors(st, func(string) bool { return true }) {
 				f.Errors[code] = e.count

@@ -56,7 +56,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 					Complexity: "O(1)"},
 				{Name: "kill", Arity: -2, Since: "7.0.0", Do: r.functionKill,
 					Flags:      command.NoScript | command.AllowBusy | command.Diagnostic,
-					Syntax:     "[FORCE]",
+					Syntax:     "[FORCE] [ID run-id]",
 					Summary:    "Terminates a function during execution.",
 					Complexity: "O(1)",
 					Tips:       []string{"request_policy:all_shards", "response_policy:one_succeeded"}},

@@ -17,7 +17,7 @@ func TestWritingAReplyCanBeStopped(t *testing.T) {
 	}{
 		{"kill", "-" + textKilled, func(w *world) {
 			w.r.Limits.BusyAfter = 1
-			w.r.opt.WhileBusy = func() { _ = w.r.kill(false, false) }
+			w.r.opt.WhileBusy = func() { _ = w.r.longest().kill(false, false) }
 		}},
 		{"run time", "-" + errRuntime.Error(), func(w *world) { w.r.Limits.MaxRuntime = 1 }},
 		{"memory", "-" + errMemory, func(w *world) { w.r.Limits.MaxMemory = 8 << 20 }},

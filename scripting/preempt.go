@@ -65,6 +65,7 @@ type suspendedRun struct {
 	spare      run // for the runs during the suspension, which reuse its buffers
 	argGlobals scriptArgs
 	session    *session
+	memory     int64 // bytes of its values
 	at         int64 // ns
 	away       int64 // Env.Away at that time
 }
@@ -160,6 +161,7 @@ func (r *Runtime) suspend(now int64) {
 	}
 	a := r.suspended[r.numSuspended]
 	r.numSuspended++
+	a.memory = r.state.Memory()
 	r.state.Suspend(&a.lua)
 	a.away = r.opt.Env.Away
 	a.at, a.argGlobals = now, r.argGlobals
@@ -207,13 +209,10 @@ func (r *Runtime) SlowMustWait() bool {
 
 // longest returns the running or suspended script that has taken the most time.
 func (r *Runtime) longest() *run {
-	most, time := &r.run, int64(0)
-	if r.run.active {
-		time = r.opt.Env.Nanotime() - r.run.started
-	}
-	for _, a := range r.suspended[:r.numSuspended] {
-		if took := a.at - a.run.started; !most.active || took > time {
-			most, time = &a.run, took
+	most, time := &r.run, int64(-1)
+	for u, ranAt := range r.activeRuns {
+		if took := ranAt - u.started; took > time {
+			most, time = u, took
 		}
 	}
 	return most

@@ -12,8 +12,11 @@ import (
 
 // profile has the time and calls of each line of a script or function. SCRIPT PROFILE switches it on and off.
 //
-// It measures some of the runs: so many that they make the others wait little. A measured run stops before every line, as
-// it does for a debugger. After measureMost it is only looked at now and then.
+// It measures some of the runs: so many that they make the others wait little. A measured run stops before every instruction, which
+// counts the lines. After measureMost it runs at full speed, and is only looked at now and then.
+//
+// A stop takes some fifty times as long as a plain instruction (lua.Step), so the clock cannot time those. They count as plainNanos, and
+// what the clock shows for them is the cost of a stop, which is subtracted from the time of all others.
 type profile struct {
 	runs, measured uint64
 	uncounted      int64 // ns that measured runs took after measureMost, when their lines were no longer counted
@@ -21,6 +24,9 @@ type profile struct {
 	after          int64 // when the next run may be measured, ns
 	cold           []int // the lines of loops that may yet be compiled
 	skip           bool  // the next run is left to the compiler
+
+	stops, stopNanos int64 // around plain instructions
+	idle, endsAt     int64 // ns without a REPORT after which the profile ends, and when that is; 0: never
 }
 
 // lineProfile is one line of the source.
@@ -36,10 +42,18 @@ const (
 	measureMost  = 1_000_000 // ns of a run
 	measureLeast = 16        // lines are counted in any case, because a busy machine can take that time away from a run
 	measureRest  = 10        // times as long as a run took, the next ones are not measured
-	profileSlice = 100       // steps between two looks at a long run
+	profileSlice = 499       // steps between two looks at a long run; a prime, so that they do not always find a loop at the same step
+	plainNanos   = 1
+	plainSteps   = 2    // a plain instruction that takes more has done real work, such as comparing long strings
+	stopMost     = 2000 // ns; a longer stop was interrupted
 )
 
-func newProfile() *profile { return &profile{lines: map[int]*lineProfile{}} }
+func newProfile(idle, now int64) *profile {
+	return &profile{lines: map[int]*lineProfile{}, idle: idle, endsAt: now + idle}
+}
+
+// on reports whether the profile, which may be nil, still measures.
+func (p *profile) on(now int64) bool { return p != nil && (p.idle == 0 || now < p.endsAt) }
 
 func (p *profile) line(n int) *lineProfile {
 	l := p.lines[n]
@@ -52,16 +66,18 @@ func (p *profile) line(n int) *lineProfile {
 
 // measurement is the run that a profile measures.
 type measurement struct {
-	*profile       // nil: none
-	at       int   // the line that is running
-	since    int64 // ns
-	cutAt    int64 // when the counting of lines ended, ns; 0: it has not
+	*profile            // nil: none
+	row      func() int // the line that the run has reached
+	at       int        // the line that has been running
+	plain    bool       // so is its instruction
+	since    int64      // ns
+	cutAt    int64      // when the counting of lines ended, ns; 0: it has not
 	code     *lua.Proto
 }
 
 // measure begins to measure the run if it is due.
 func (p *profile) measure(now int64) measurement {
-	if p.runs++; now < p.after || p.skip {
+	if p.runs++; now < p.after || p.skip || !p.on(now) {
 		p.skip = false
 		return measurement{}
 	}
@@ -69,30 +85,53 @@ func (p *profile) measure(now int64) measurement {
 	return measurement{profile: p, since: now}
 }
 
-// pass adds the time since the last pass to the line that has been running, and goes on with another one.
-func (m *measurement) pass(line int, now int64) {
-	if m.at > 0 {
-		m.line(m.at).nanos += now - m.since
+// pass adds the time since the last pass to the line that has been running.
+func (m *measurement) pass(now int64) {
+	took := now - m.since
+	m.since = now
+	switch {
+	case m.at == 0:
+		return
+	case m.cutAt != 0:
+	case m.plain:
+		if took < stopMost {
+			m.stops, m.stopNanos = m.stops+1, m.stopNanos+took
+		}
+		took = plainNanos
+	default:
+		took = max(plainNanos, took-m.stopNanos/max(1, m.stops))
 	}
-	m.at, m.since = line, now
+	m.line(m.at).nanos += took
 }
 
-// measureLines makes the machine tell every new line of p.
+// sample adds the time since the last look to the line that the run has reached, once it no longer stops at every instruction.
+func (m *measurement) sample(now int64) {
+	if m.cutAt != 0 {
+		m.at = m.row()
+		m.pass(now)
+	}
+}
+
+// measureLines makes the machine tell every instruction of p.
 func (vm *interpreter) measureLines(p *lua.Proto) {
-	u := &vm.run
-	u.measured.code = p
-	counted := 0
-	vm.state.HookLines(p, func(c *lua.Call) int {
-		now := vm.opt.Env.Nanotime()
-		u.measured.pass(vm.state.CurrentRow(), now)
-		u.measured.line(u.measured.at).runs++
-		if counted++; counted >= measureLeast && now-u.began > measureMost {
-			u.measured.cutAt = now
-			vm.state.UnhookLines()
-			u.slice = profileSlice
-			vm.state.SetSlice(profileSlice)
+	u, counted, steps := &vm.run, 0, int64(0)
+	m := &u.measured
+	m.code = p
+	m.row = vm.state.HookSteps(p, func(step lua.Step) {
+		now, before := vm.opt.Env.Nanotime(), steps
+		steps = vm.state.Steps()
+		m.plain = m.plain && steps-before <= plainSteps
+		m.pass(now)
+		m.at, m.plain = step.Row, step.Plain
+		if !step.NewLine {
+			return
 		}
-		return 0
+		m.line(m.at).runs++
+		if counted++; counted >= measureLeast && now-u.began > measureMost {
+			vm.state.UnhookLines()
+			m.cutAt = vm.opt.Env.Nanotime()
+			m.since = m.cutAt
+		}
 	})
 }
 
@@ -104,7 +143,7 @@ func (vm *interpreter) endMeasurement() {
 	}
 	now := vm.opt.Env.Nanotime()
 	vm.state.UnhookLines()
-	m.pass(0, now)
+	m.pass(now)
 	if m.cutAt != 0 {
 		m.uncounted += now - m.cutAt
 	}
@@ -116,12 +155,12 @@ func (vm *interpreter) endMeasurement() {
 	*m = measurement{}
 }
 
-// profileCall counts a command, which began at the time before, for the line that called it. No hook tells that a function
-// has returned into the middle of that line.
+// profileCall counts a command, which began at the time before, for the line that called it.
 func (vm *interpreter) profileCall(spec *command.Spec, before int64) {
 	m, now := &vm.run.measured, vm.opt.Env.Nanotime()
-	m.at = vm.state.CurrentRow()
-	m.pass(m.at, now)
+	if m.sample(now); m.at == 0 {
+		return
+	}
 	l := m.line(m.at)
 	l.calls++
 	l.callNanos += now - before
@@ -131,12 +170,17 @@ func (vm *interpreter) profileCall(spec *command.Spec, before int64) {
 // scriptProfile switches the profile of a script, function or command of a library on or off, or replies it.
 //
 // STATEMENTS is ON, but counts a one-line script in the rows of its listing. It replies the listing, or null for a function.
+// With IDLE, the profile ends when there has been no REPORT for so long.
 //
-// SCRIPT PROFILE name ON | STATEMENTS | OFF | REPORT
+// SCRIPT PROFILE name ON [IDLE seconds] | STATEMENTS | OFF | REPORT
 func (r *Runtime) scriptProfile(c *command.Ctx) error {
+	idle, err := profileIdle(c)
+	if err != nil {
+		return err
+	}
+	now := r.opt.Env.Nanotime()
 	var slot **profile
 	var code *lua.Proto
-	var err error
 	s := r.scriptCalled(c.Args[2])
 	if s != nil {
 		slot, code = &s.profile, s.proto
@@ -151,7 +195,7 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	case err != nil:
 		return err
 	case c.Is(3, "on"):
-		*slot = newProfile()
+		*slot = newProfile(idle, now)
 		if code != nil {
 			code.SetListing(code)
 		}
@@ -165,14 +209,16 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 		} else {
 			return errHiddenScript
 		}
-		*slot = newProfile()
+		*slot = newProfile(0, now)
 		return nil
 	case c.Is(3, "off"):
 		*slot = nil
 	case c.Is(3, "report"):
-		if *slot == nil {
+		if !(*slot).on(now) {
+			*slot = nil
 			return command.Error("ERR Profiling of this script is off")
 		}
+		(*slot).endsAt = now + (*slot).idle
 		(*slot).reply(c.Reply, r.state, code)
 		return nil
 	default:
@@ -180,6 +226,23 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	}
 	c.Reply.Status("OK")
 	return nil
+}
+
+const errProfileIdle command.Error = "ERR IDLE must be between 1 and 86400 seconds"
+
+// profileIdle returns the option IDLE in ns, or 0.
+func profileIdle(c *command.Ctx) (int64, error) {
+	if len(c.Args) == 4 {
+		return 0, nil
+	}
+	if len(c.Args) != 6 || !c.Is(3, "on") || !c.Is(4, "idle") {
+		return 0, command.ErrSyntax
+	}
+	seconds, err := c.Int(5)
+	if err == nil && (seconds < 1 || seconds > 86400) {
+		err = errProfileIdle
+	}
+	return seconds * 1e9, err
 }
 
 func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
@@ -202,7 +265,7 @@ func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
 		out.BulkString("calls")
 		out.Int(int64(l.calls))
 		out.BulkString("call_usec")
-		out.Double(float64(l.callNanos) / 1000)
+		out.Double(float64(min(l.callNanos, l.nanos)) / 1000)
 		out.BulkString("commands")
 		out.Map(len(l.commands))
 		for _, name := range slices.Sorted(maps.Keys(l.commands)) {

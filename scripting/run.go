@@ -129,7 +129,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	u.measured = measurement{}
 	if p != nil && r.numSuspended == 0 { // else a conflict may end the run half way, and would leave the hooks
 		if u.measured = p.measure(u.began); u.measured.profile != nil {
-			u.slice = 1 // see HookLines
+			u.slice = min(u.slice, profileSlice)
 		}
 	}
 	budget.Slice, budget.Memory = u.slice, u.maxMemory
@@ -149,9 +149,7 @@ func (r *Runtime) slice() error {
 	u := &r.run
 	r.opt.Env.Mark = 0
 	now := r.opt.Env.Nanotime()
-	if u.measured.profile != nil && u.slice > 1 {
-		u.measured.pass(r.state.CurrentRow(), now)
-	}
+	u.measured.sample(now)
 	ms := (now - u.started) / 1e6
 	if d := r.session; d != nil && r.Limits.BusyAfter > 0 && ms >= r.Limits.BusyAfter {
 		d.late = true

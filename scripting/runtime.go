@@ -206,8 +206,7 @@ func (v *replyStrings) intern(s *lua.State) {
 
 // kill asks the running script or function to stop. It is called on the loop, from inside WhileBusy. force
 // also stops one that has written, and undoes its changes.
-func (r *Runtime) kill(function, force bool) error {
-	u := r.longest()
+func (u *run) kill(function, force bool) error {
 	switch {
 	case !u.active:
 		return errNotBusy

@@ -30,7 +30,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Complexity: "O(1)"},
 		{Name: "kill", Arity: -2, Since: "2.6.0", Do: r.scriptKill,
 			Flags:      command.NoScript | command.AllowBusy | command.Diagnostic,
-			Syntax:     "[FORCE]",
+			Syntax:     "[FORCE] [ID run-id]",
 			Summary:    "Terminates a server-side Lua script during execution.",
 			Complexity: "O(1)",
 			Tips:       []string{"request_policy:all_shards", "response_policy:one_succeeded"}},
@@ -59,14 +59,14 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Flags:      command.NoScript,
 			Summary:    "Lists the cached scripts.",
 			Complexity: "O(N) with N being the number of cached scripts"},
-		{Name: "profile", Arity: 4, Since: "extension", Do: r.scriptProfile,
+		{Name: "profile", Arity: -4, Since: "extension", Do: r.scriptProfile,
 			Flags:      command.NoScript,
-			Syntax:     "<sha1 | function> <ON | STATEMENTS | OFF | REPORT>",
+			Syntax:     "<sha1 | function> <ON [IDLE seconds] | STATEMENTS | OFF | REPORT>",
 			Summary:    "Enables or disables profiling of a script or function, or returns its line profile.",
 			Complexity: "O(1)"},
 		{Name: "stats", Arity: -2, Since: "extension", Do: r.scriptStats,
 			Flags:      command.NoScript | command.Diagnostic,
-			Syntax:     "[sha1 | function] [RESET]",
+			Syntax:     "[sha1 | function] [RESET | REPORT]",
 			Summary:    "Returns counters and run times of a script or function, or of all.",
 			Complexity: "O(N) with N being the number of scripts"},
 		{Name: "show", Arity: 3, Since: "8.0.0", Do: r.scriptShow,
@@ -151,19 +151,29 @@ func (r *Runtime) scriptShow(c *command.Ctx) error {
 	return nil
 }
 
-// scriptKill stops the running script. SCRIPT KILL [FORCE]
-//
-// FORCE, an extension, also stops a script that has written, and undoes its changes.
+// scriptKill stops the running script. SCRIPT KILL [FORCE] [ID run-id]
 func (r *Runtime) scriptKill(c *command.Ctx) error { return r.killRunning(c, false) }
 
-// killRunning is SCRIPT KILL [FORCE] or FUNCTION KILL [FORCE]. FORCE is an extension: it also stops a run
-// that has written, and undoes it.
+// killRunning is SCRIPT KILL or FUNCTION KILL. Its options are extensions. FORCE also stops a run that has written, and undoes it.
+// ID stops only the run with that ActiveRun.ID, in place of the longest.
 func (r *Runtime) killRunning(c *command.Ctx, function bool) error {
-	force := len(c.Args) == 3 && c.Is(2, "force")
-	if len(c.Args) > 2 && !force {
+	force, next := len(c.Args) > 2 && c.Is(2, "force"), 2
+	if force {
+		next++
+	}
+	u := r.longest()
+	if len(c.Args) == next+2 && c.Is(next, "id") {
+		id, err := c.Int(next + 1)
+		if err != nil {
+			return err
+		}
+		if u = r.runByID(id); u == nil {
+			return errRunEnded
+		}
+	} else if len(c.Args) > next {
 		return command.WrongArity(c.Spec.FullName())
 	}
-	if err := r.kill(function, force); err != nil {
+	if err := u.kill(function, force); err != nil {
 		return err
 	}
 	c.Reply.Status("OK")
@@ -184,15 +194,15 @@ func scriptHelp(c *command.Ctx) error {
 		"COVERAGE (ON|STATEMENTS|OFF|REPORT)", "    Record or return line coverage for code loaded from now on.",
 		"COVERAGE (BRANCHES <source>|BRANCHES OFF)", "    Record or return which branches of <source> run after its next load.",
 		"DEPLOY <name> <script> [<name> <script> ...]", "    Load scripts and name them. The name then works in place of <sha1> below.",
-		"ERRORS [<sha1>|<function>] [RESET]", "    Return or clear the log of failed runs.",
+		"ERRORS [<sha1>|<function>] [RESET|REPORT]", "    Return or clear the log of failed runs.",
 		"EXPLAIN <script>|<sha1>|<function> <numkeys> [<key> ...] [<arg> ...]",
 		"    Run it and roll back. Return its result and the write commands that it called.",
 		"KILL FORCE", "    Kill the currently executing Lua script even if it has written, and undo its writes.",
 		"LIST", "    List the cached scripts with their names and purposes.",
-		"PROFILE <sha1>|<function> (ON|STATEMENTS|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
+		"PROFILE <sha1>|<function> (ON [IDLE <seconds>]|STATEMENTS|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
 		"RECORD <sha1>|<function> (ON|OFF|STATUS)", "    Record the inputs of failed runs.",
 		"RECORDING <id>", "    Return the recording of an entry of ERRORS, for evald replay.",
 		"SHOW <sha1>", "    Return the source of a script.",
-		"STATS [<sha1>|<function>] [RESET]", "    Return or reset the statistics of one script or function, or of all.")
+		"STATS [<sha1>|<function>] [RESET|REPORT]", "    Return or reset the statistics of one script or function, or of all.")
 	return nil
 }

@@ -16,7 +16,7 @@ func TestOthersAreServedWhileMuchIsUndone(t *testing.T) {
 		case killed:
 			served++
 		case w.ks.UnitTouches() >= writes:
-			if err := w.r.kill(false, true); err != nil {
+			if err := w.r.longest().kill(false, true); err != nil {
 				t.Error(err)
 			}
 			killed = true

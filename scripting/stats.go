@@ -148,56 +148,66 @@ func (r *Runtime) shownErrors(s *stats, sees func(sender string) bool) map[strin
 // maxErrorCodes is how many error codes are counted. It is limited because scripts can invent codes.
 const maxErrorCodes = 64
 
-// scriptStats replies the counters of one script or function, or of all. Of the bundled ones only those count that have run.
-// With a name there are more details. SCRIPT STATS [sha1 | function] [RESET]
-func (r *Runtime) scriptStats(c *command.Ctx) error {
-	args, reset := c.Args[2:], false
-	if n := len(args); n > 0 && c.Is(len(c.Args)-1, "reset") {
-		args, reset = args[:n-1], true
+// nameAndReset parses [name] [RESET | REPORT]. A single word RESET is the option, so that name needs REPORT after it.
+func nameAndReset(c *command.Ctx) (names [][]byte, reset bool, err error) {
+	names, last := c.Args[2:], len(c.Args)-1
+	if reset = c.Is(last, "reset"); reset || len(names) == 2 && c.Is(last, "report") {
+		names = names[:len(names)-1]
 	}
-	if len(args) > 1 {
-		return command.ErrSyntax
+	if len(names) > 1 {
+		err = command.ErrSyntax
+	}
+	return names, reset, err
+}
+
+// scriptStats replies the counters of one script or function, or of all. Of the bundled ones only those count that have run.
+// With a name there are more details. SCRIPT STATS [sha1 | function] [RESET | REPORT]
+func (r *Runtime) scriptStats(c *command.Ctx) error {
+	args, reset, err := nameAndReset(c)
+	if err != nil {
+		return err
 	}
 	type named struct {
 		name string
 		*stats
+		profile *profile
 	}
 	var all []named
 	if len(args) == 1 {
 		if versions := r.scriptsCalled(args[0]); versions != nil {
 			for _, s := range versions {
-				all = append(all, named{s.sha, &s.stats})
+				all = append(all, named{s.sha, &s.stats, s.profile})
 			}
 		} else if f := r.loader.measured(args[0]); f != nil {
-			all = append(all, named{f.name, f.stats})
+			all = append(all, named{f.name, f.stats, f.profile})
 		} else if cmd := r.loader.customCommand(args[0]); cmd != nil {
-			all = append(all, named{cmd.name, cmd.stats})
+			all = append(all, named{cmd.name, cmd.stats, cmd.profile})
 		} else {
 			return errNoCode
 		}
 	} else {
 		for _, s := range r.scripts.bySHA {
-			all = append(all, named{s.sha, &s.stats})
+			all = append(all, named{s.sha, &s.stats, s.profile})
 		}
 		for _, f := range r.libs.functions {
-			all = append(all, named{f.name, f.stats})
+			all = append(all, named{f.name, f.stats, f.profile})
 		}
 		for _, f := range r.libs.callbacks {
-			all = append(all, named{f.name, f.stats})
+			all = append(all, named{f.name, f.stats, f.profile})
 		}
 		for name, cmd := range r.libs.commands {
 			if cmd.signature != nil && r.libs.functions[name] == nil {
-				all = append(all, named{name, cmd.stats})
+				all = append(all, named{name, cmd.stats, cmd.profile})
 			}
 		}
 		for sha, s := range r.loader.bundle().scripts {
 			if s.stats.usage.Calls > 0 && r.scripts.bySHA[sha] == nil {
-				all = append(all, named{sha, &s.stats})
+				all = append(all, named{sha, &s.stats, s.profile})
 			}
 		}
 		for name, f := range r.loader.bundle().functions {
 			if f.stats.usage.Calls > 0 && r.libs.functions[name] == nil && r.libs.callbacks[name] == nil {
-				all = append(all, named{f.name, f.stats})
+				all = append(all, named{f.name, f.stats, f.profile})
 			}
 		}
 		sort.Slice(all, func(i, j int) bool { return all[i].name < all[j].name })
@@ -209,7 +219,7 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		c.Reply.Status("OK")
 		return nil
 	}
-	sees := r.seesDataOf(c)
+	sees, now := r.seesDataOf(c), r.opt.Env.Nanotime()
 	c.Reply.Map(len(all))
 	for _, s := range all {
 		c.KS.YieldPoint(describedEffort)
@@ -221,15 +231,17 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		} else {
 			c.Reply.BulkString(s.name)
 		}
+		c.Reply.BulkString("profiled")
+		c.Reply.Bool(s.profile.on(now))
 	}
 	return nil
 }
 
-// reply writes all fields but the last, which is the name.
+// reply writes all fields but the last two, which are not counters.
 func (s *stats) reply(out command.Reply, errors map[string]failure, details bool) {
-	fields := 16
+	fields := 17
 	if details {
-		fields = 18
+		fields = 19
 	}
 	out.Map(fields)
 	count := func(name string, n int64) {

@@ -62,7 +62,7 @@ func (ci *callInfo) nextPC() int {
 func (t *Thread) backEdge(i uint64) {
 	s := t.s
 	if s.steps <= 0 {
-		s.sliceEnds()
+		s.loopSliceEnds()
 	}
 	p, header := t.ci[t.depth].cl.p, t.ci[t.depth].nextPC()
 	if p.class&s.compiles == 0 || s.hook != nil || jit.Paused() || t.depth >= maxCallDepth-2-jit.MaxDepth {
@@ -198,7 +198,7 @@ func (t *Thread) restoreCalls(root int, at jit.Position) {
 func (t *Thread) stepOver(e *jit.Exit, root int) (next jit.Position, ok bool) {
 	if e.SliceEnds {
 		if t.s.steps <= 0 {
-			t.s.sliceEnds()
+			t.s.loopSliceEnds()
 		}
 		return e.Position, true
 	}

@@ -16,6 +16,7 @@ import (
 // lineHook is what HookLines has installed.
 type lineHook struct {
 	fn     Value               // the hook, a native
+	step   func(Step)          // takes the place of fn; see HookSteps
 	p      *Proto              // with the functions defined in it, it is hooked
 	code   map[*Proto][]uint64 // the hooked functions' instructions as they were
 	lifted *uint64             // the original instruction that is in place now, or nil
@@ -104,7 +105,9 @@ func (t *Thread) runHook() {
 	h, depth := t.s.hook, t.depth
 	h.restore()
 	pc, p := t.currentPC(depth), t.ci[depth].cl.p
-	if h.newLine(t, p, pc) && !h.inside {
+	if newLine := h.newLine(t, p, pc); h.step != nil {
+		h.tellStep(t.s, p, pc, newLine)
+	} else if newLine && !h.inside {
 		t.callHook(h, h.fn)
 	}
 	if t.s.hook == h { // or the hook has unhooked

@@ -73,6 +73,7 @@ type runState struct {
 	running       bool  // a run is under way
 	waits         bool  // see Waits
 	between       bool  // OnSlice is called where the run may be suspended
+	atLoop        bool  // OnSlice is called after the jump back of a loop
 	held          int   // calls of Hold without their Release
 	stopErr       error // why the run is being stopped
 
