@@ -56,7 +56,7 @@ func (s *Server) applyClientMode() error {
 		return errors.New("shards need cluster clients: set cluster-client-mode to cluster or auto")
 	}
 	for _, c := range s.clients.all {
-		c.KnowsCluster = c.request == nil && s.member.redirects(c)
+		c.KnowsCluster = c.request == nil && s.member.redirects(c) || c.login != nil && c.ReadOnly
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ type router struct {
 
 // provesCluster notes that the connection has sent what only a client that knows clusters sends.
 func (m *member) provesCluster(c *conn) {
-	if m.config.ClusterRedirect == "auto" {
+	if m.config.ClusterRedirect == "auto" || c.login != nil { // a console shows its own node in every mode
 		c.KnowsCluster = true
 	}
 }
@@ -78,7 +78,7 @@ func (rt *router) redirect(x *command.Ctx) error {
 	switch {
 	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
 		return errPark // the group's time may be behind this machine's
-	case !ok || c.kind == queryClient || !c.KnowsCluster && rt.member.leads:
+	case !ok || c.kind == queryClient || (!c.KnowsCluster || c.login != nil) && rt.member.leads: // a console may use any keys together
 		return nil
 	case rt.member.modeOf(c) == modeSentinel && !rt.member.leads:
 		return rt.asReplica(c, x)

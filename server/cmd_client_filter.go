@@ -144,7 +144,7 @@ func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*
 		case n <= 0:
 			return nil, command.Error("ERR " + name + " should be greater than 0")
 		case name == "idle":
-			return func(c *conn) bool { return (cc.clock.Uptime-c.active)/1000 >= n }, nil
+			return func(c *conn) bool { return c.idleSeconds() >= n }, nil
 		}
 		return func(c *conn) bool { return (cc.clock.Uptime-c.created)/1000 >= n }, nil
 	}

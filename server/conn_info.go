@@ -55,12 +55,20 @@ func (c *conn) describe() string {
 		"tot-mem=%d events=%s cmd=%s user=%s "+
 		"redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.Addr, c.laddr, c.socket.FD(), c.Name,
-		(s.clock.Uptime-c.created)/1000, (s.clock.Uptime-c.active)/1000, c.flagLetters(),
+		(s.clock.Uptime-c.created)/1000, c.idleSeconds(), c.flagLetters(),
 		c.DB.Index(), sub, psub, ssub, multi,
 		used, free, c.Tx.Bytes,
 		c.out.Cap(), c.out.Cap(), obl, oll, omem,
 		c.memory(), c.eventLetters(), cmd, user,
 		redirect, resp, c.LibName, c.LibVer)
+}
+
+// idleSeconds returns for how long the client has done nothing. One whose command is running is not idle.
+func (c *conn) idleSeconds() int64 {
+	if c.executing() {
+		return 0
+	}
+	return (c.s.clock.Uptime - c.active) / 1000
 }
 
 // memory estimates the bytes that the client takes.

@@ -37,6 +37,7 @@ func (s *Server) serveStream(nc net.Conn, admit func(*conn) bool) {
 			c.remote = a.IP
 		}
 		c.login, c.shared = nc.(loginConn) // the console takes no file descriptor, and must be able to kill clients at maxclients
+		c.SeesRaft = c.login != nil
 		if admit(c) {
 			stream.Start()
 		}

@@ -145,7 +145,7 @@ func (m *memoryUse) shares() []command.MemoryShare {
 	list := []command.MemoryShare{
 		{Name: "data", Bytes: m.ks.UsedMemory(), Limit: maxMemory},
 		{Name: "clients", Bytes: m.clients.memory, Limit: clients},
-		{Name: "scripts", Bytes: lua.Memory, Limit: int64(m.config.ScriptMaxMemory)},
+		{Name: "scripts", Bytes: m.scripts.ActiveMemory(), Limit: int64(m.config.ScriptMaxMemory)},
 		{Name: "libraries", Bytes: lua.LibraryMemory, Limit: lua.StateLimit},
 		{Name: "undo", Bytes: int64(m.ks.TurnMemory()), Limit: int64(m.config.ScriptMaxMemory)},
 		{Name: "garbage", Bytes: m.gc.Garbage(), Limit: m.gc.Headroom()},

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/cluster/shard"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/trigger"
@@ -18,6 +20,10 @@ type Figures struct {
 	Triggers []*trigger.Status
 	Memory   []command.MemoryShare
 	Turns    command.Usage // of the command loop: how often, and how long a client may have waited for others
+	Turn     int64         // ns of the iteration in progress, which Turns lacks. A long script runs within one
+	Running  []scripting.ActiveRun
+	Group    *cluster.View // of this node's Raft group; nil without one
+	Shards   []shard.Shard // the other shards
 }
 
 // CommandFigures are the statistics of one command that was called.
@@ -38,8 +44,30 @@ func (s *Server) Figures() (f Figures, ok bool) {
 		}
 		f.Memory, f.Triggers = s.memory.shares(), s.triggers.Statuses()
 		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.Turns)
+		if f.Running = s.scripts.ActiveRuns(); s.turnBegan != 0 {
+			f.Turn = s.clock.Now() - s.turnBegan
+		}
+		if s.member.inCluster() {
+			f.Group = s.member.store.View() // the loop's own view stays as it is while a script is busy
+		}
+		if s.shards.Enabled() {
+			n := s.shards.Network()
+			f.Shards = slices.DeleteFunc(slices.Clone(n.Topology().Shards), func(o shard.Shard) bool { return o.Removed || o.Number == n.Self() })
+		}
 	})
 	return f, ok
+}
+
+// Follows reports whether this node is a Raft follower or a Redis replica, so that another one runs the clients' writes. leader is the
+// address of the Raft leader, or "". Any goroutine may call it.
+func (s *Server) Follows() (leader string, follows bool) {
+	s.Do(func() {
+		m := &s.member
+		if follows = m.inCluster() && !m.leads || s.ks.Linked(); m.inCluster() && m.leader() != nil {
+			leader = m.leader().Addr()
+		}
+	})
+	return leader, follows
 }
 
 func copyUsage(u *command.Usage) command.Usage {
