@@ -22,8 +22,17 @@ const looking = " acl|cat acl|getuser acl|list acl|log acl|users acl|whoami bigk
 	"pubsub|live script|errors script|record trigger|jobs trigger|list " +
 	"memory|doctor memory|stats ping role script|exists script|explain script|list script|profile script|show script|stats slowlog|get slowlog|len time "
 
-// changing are last arguments with which some of these change something after all.
-const changing = " reset on off "
+// changes reports whether a call of one of these changes something after all. A name in its place may be any word.
+func changes(name string, args []string) bool {
+	last := strings.ToLower(args[len(args)-1])
+	switch name {
+	case "acl|log", "script|stats", "script|errors":
+		return last == "reset"
+	case "script|profile", "script|record":
+		return len(args) != 4 || last != "report" && last != "status"
+	}
+	return false
+}
 
 var errEmpty = errors.New("an empty command")
 
@@ -41,7 +50,7 @@ func (a allowlist) check(args []string, readOnly bool) error {
 		name = spec.FullName()
 	}
 	has := func(list, word string) bool { return strings.Contains(list, " "+strings.ToLower(word)+" ") }
-	looks := err == nil && spec.Flags&command.ReadOnly != 0 || has(looking, name) && !has(changing, args[len(args)-1])
+	looks := err == nil && spec.Flags&command.ReadOnly != 0 || has(looking, name) && !changes(name, args)
 	switch {
 	case has(stateful, name):
 		return errors.New("the console cannot send " + strings.ToUpper(name))

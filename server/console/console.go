@@ -86,6 +86,7 @@ func (c *Console) handlers() map[string]http.HandlerFunc {
 		"POST /console/breaking": c.with(c.breaking),
 		"GET /console/history":   c.with(c.showHistory),
 		"GET /console/patterns":  c.with(c.patterns),
+		"GET /console/leader":    c.with(c.showLeader),
 		"GET /console/live":      c.with(c.live),
 	}
 }

@@ -296,6 +296,7 @@ func TestReadOnly(t *testing.T) {
 	}
 	for _, c := range []string{"SET k w", "DEL k", "EVAL return(1) 0", "FCALL lock_release 1 k v", "SLOWLOG RESET", "CONFIG SET maxmemory 1",
 		"CLIENT KILL ID 1", "SHUTDOWN", "FUNCTION LOAD x", "ACL SETUSER x", "SCRIPT STATS RESET", "ACL LOG RESET", "SCRIPT PROFILE x ON",
+		"SCRIPT PROFILE x ON IDLE 5", "SCRIPT PROFILE x STATEMENTS", "SCRIPT RECORD status ON", "SCRIPT ERRORS x RESET",
 		"HOTKEYS START METRICS 1 CPU", "PUBLISH a b", "no.such x", "GETDEL k"} {
 		if got := b.run(strings.Fields(c)...); !strings.Contains(got, "read-only") {
 			t.Errorf("%s: %s", c, got)

@@ -17,6 +17,7 @@ type finding struct {
 	Text  string     `json:"text"`  //
 	Since *time.Time `json:"since"` // nil: unknown, or it has no beginning
 	View  string     `json:"view"`  // where to look further, "" for nowhere
+	Run   *running   `json:"run"`   // nil: it is not about a running script
 }
 
 // maxFindings is how many are shown.
@@ -33,7 +34,7 @@ const (
 	fewHits      = 0.5
 	enoughReads  = 50 // a second, to speak of hits
 	enoughOps    = 20
-	silentSecs   = 10
+	lagSecs      = 10
 	fullClients  = 0.8
 	lowDisk      = 5 << 30
 	certDays     = 30
@@ -44,19 +45,20 @@ const (
 	consumerLag  = 10_000 // stream entries
 )
 
-// find returns what is wrong, the worst first. names says whether the user may know the names of registrations.
-func find(h *history, now *reading, costs []cost, names bool) []finding {
+// find returns what is wrong, the worst first.
+func find(h *history, now *reading, costs []cost, sees sight) []finding {
 	p := h.typical()
 	f := findings{h: h, list: []finding{}}
+	f.running(now.Running, sees)
+	f.cluster(now)
 	f.store(p, now)
 	f.quarantine(now)
-	f.callbacks(now, names)
+	f.callbacks(now, sees&seesScripts != 0)
 	f.archive(now)
 	f.memory(p, now)
 	f.loop(p, costs)
 	f.clients(p, now)
 	f.scripts(costs)
-	f.cluster(p, now)
 	slices.SortStableFunc(f.list, func(a, b finding) int {
 		return cmp.Compare(rank(a), rank(b))
 	})
@@ -269,18 +271,6 @@ func (f *findings) scripts(costs []cost) {
 			f.add(false, "functions/"+c.Name, "%s fails in %.0f %% of its calls.", title(c), min(100, 100*c.Failed/c.Calls))
 			return
 		}
-	}
-}
-
-func (f *findings) cluster(p *point, now *reading) {
-	if now.info["cluster_enabled"] != "1" {
-		return
-	}
-	if now.info["master_link_status"] == "down" {
-		f.add(true, "cluster", "This node has no contact with a leader.")
-	}
-	if s := p.values[lag]; s >= silentSecs {
-		f.add(false, "cluster", "A follower has been unreachable for %.0f s.", s)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -43,18 +42,20 @@ const (
 	faults       // those of them that no script made up itself
 	received     // bytes a second
 	sent
-	lag // s since the slowest follower was heard
+	lag // s by which the slowest follower is behind, or this one
 	keys
 	diskLive // bytes of the store's tables
 	diskReclaimable
-	ioBusy // share of the time in which the busiest I/O thread worked
+	ioBusy    // share of the time in which the busiest I/O thread worked
+	maxMemory // bytes
+	resident
 	seriesCount
 )
 
 func seriesNames() [seriesCount]string {
 	return [...]string{"ops", "busy", "turnP50", "turnP99", "commit", "sync", "reads", "hits", "memory", "data", "clientBuffers",
 		"scripts", "undo", "garbage", "store", "clients", "blocked", "evicted", "expired", "errors", "faults", "received", "sent", "lag", "keys",
-		"live", "reclaimable", "io"}
+		"live", "reclaimable", "io", "maxmemory", "rss"}
 }
 
 // point is what happened between two readings.
@@ -115,7 +116,7 @@ func between(a, b *reading) point {
 	commits := b.number("store_commits") - a.number("store_commits")
 	v := [seriesCount]float64{
 		ops:     rate("total_commands_processed"),
-		busy:    float64(turns.Nanos) / 1e9 / seconds,
+		busy:    max(0, float64(int64(turns.Nanos)+b.Turn-a.Turn)) / 1e9 / seconds,
 		turnP50: float64(turns.Percentile(50)) / 1000, turnP99: float64(turns.Percentile(99)) / 1000,
 		commitTime: (b.number("store_commit_usec") - a.number("store_commit_usec")) / commits, // NaN without commits
 		syncTime:   b.number("store_last_sync_usec"),
@@ -129,7 +130,14 @@ func between(a, b *reading) point {
 		received: rate("total_net_input_bytes"), sent: rate("total_net_output_bytes"),
 		lag: b.slowestFollower(), keys: float64(b.info.Keys()),
 		diskLive: b.number("store_live_bytes"), diskReclaimable: b.number("store_reclaimable_bytes"),
-		ioBusy: busiestThread(a, b) / seconds,
+		ioBusy:    busiestThread(a, b) / seconds,
+		maxMemory: b.number("maxmemory"), resident: b.number("used_memory_rss"),
+	}
+	if turns.Calls == 0 { // one script has run all the time
+		v[turnP50], v[turnP99] = math.NaN(), math.NaN()
+	}
+	if v[maxMemory] == 0 {
+		v[maxMemory] = math.NaN()
 	}
 	p := point{at: b.at}
 	for i := range v {
@@ -158,11 +166,12 @@ func (r *reading) faults() (n float64) {
 	return n
 }
 
-// slowestFollower returns for how many seconds the leader has not heard the follower that it misses most; NaN without followers.
+// slowestFollower returns for how many seconds a follower has at most been silent or behind; NaN without followers. A follower knows
+// that only of itself.
 func (r *reading) slowestFollower() float64 {
-	longest := math.NaN()
+	longest := r.number("replica_stale_ms") / 1000
 	for i := 0; ; i++ {
-		follower := r.info.Parts("slave" + strconv.Itoa(i))
+		follower := r.info.Parts("follower" + strconv.Itoa(i))
 		if len(follower) == 0 {
 			return longest
 		}
@@ -227,8 +236,7 @@ type history struct {
 	short, day ring
 	minute     []*reading // of the last minute, the oldest first
 	news       chan struct{}
-	now        snapshot
-	nameless   snapshot // the same without functions and scripts, for those who may not know them
+	now        [seesAll + 1]snapshot // by sight
 }
 
 const (
@@ -264,29 +272,25 @@ func (h *history) add(now *reading) {
 	if n := len(h.minute); n == 0 || now.at.Sub(h.minute[n-1].at) >= 10*time.Second {
 		h.minute = append(h.minute, now)
 	}
-	h.now = snapshot{Point: h.short.points[(h.short.next+len(h.short.points)-1)%len(h.short.points)]}
-	h.nameless = h.now
 	all := costs(h.minute[0], now)
-	h.now.describe(h, now, all, true)
-	h.nameless.describe(h, now, slices.DeleteFunc(slices.Clone(all), func(c cost) bool { return c.Script }), false)
+	for sees := range seesAll + 1 {
+		h.now[sees] = snapshot{Point: h.short.points[(h.short.next+len(h.short.points)-1)%len(h.short.points)]}
+		h.now[sees].describe(h, now, all, sees)
+	}
 	close(h.news)
 	h.news = make(chan struct{})
 }
 
-// latest returns the newest snapshot, with the names of functions and scripts or without, and a channel that is closed when there
-// is another one.
-func (h *history) latest(names bool) (snapshot, <-chan struct{}) {
+// latest returns the newest snapshot, and a channel that is closed when there is another one.
+func (h *history) latest(sees sight) (snapshot, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !names {
-		return h.nameless, h.news
-	}
-	return h.now, h.news
+	return h.now[sees], h.news
 }
 
 // showHistory answers with the points of 15 minutes, or of a day with ?span=day.
 func (c *Console) showHistory(w http.ResponseWriter, r *http.Request, s *session) {
-	if !c.maySee(w, r, s) {
+	if !c.maySee(w, s) {
 		return
 	}
 	c.history.mu.Lock()

@@ -141,10 +141,10 @@ func TestFindings(t *testing.T) {
 			h.init()
 			start := time.Unix(1e9, 0)
 			feed(&h, start, test.make)
-			if nameless := fmt.Sprint(h.nameless.Findings); strings.Contains(nameless, "remind") {
+			if nameless := fmt.Sprint(h.now[seesClients].Findings); strings.Contains(nameless, "remind") {
 				t.Errorf("a user who may not know the names sees %s", nameless)
 			}
-			found := h.now.Findings
+			found := h.now[seesAll].Findings
 			switch {
 			case test.want == "" && len(found) > 0, test.want != "" && (len(found) != 1 || found[0].Text != test.want):
 				t.Errorf("found %+v, want %q", found, test.want)

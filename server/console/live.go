@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/engine/command"
@@ -22,6 +22,15 @@ type snapshot struct {
 	Findings []finding         `json:"findings"`
 	About    map[string]string `json:"about"`
 }
+
+// A sight is what a user may know beyond INFO.
+type sight int
+
+const (
+	seesScripts sight = 1 << iota // the names of functions, scripts and registrations
+	seesClients
+	seesAll = seesScripts | seesClients
+)
 
 // cost is what a function, a script or a command has cost in the last minute.
 type cost struct {
@@ -38,13 +47,28 @@ type cost struct {
 var about = [...]string{"evald_version", "redis_version", "role", "uptime_in_seconds", "maxmemory", "maxmemory_policy", "maxclients",
 	"tcp_port", "cluster_enabled", "connected_slaves", "master_link_status", "durable", "store_disk_free_bytes"}
 
-func (s *snapshot) describe(h *history, now *reading, all []cost, names bool) {
-	s.About = map[string]string{"threads": now.threadLoads()}
+func (s *snapshot) describe(h *history, now *reading, all []cost, sees sight) {
+	if sees&seesScripts == 0 {
+		all = slices.DeleteFunc(slices.Clone(all), func(c cost) bool { return c.Script })
+	}
+	s.About = map[string]string{"threads": now.threadLoads(), "databases": now.databases()}
 	for _, name := range about {
 		s.About[name] = now.info[name]
 	}
-	s.Findings = find(h, now, all, names)
+	s.Findings = find(h, now, all, sees)
 	s.Busiest = all[:min(len(all), maxBusiest)]
+}
+
+// databases lists the numbers of those that have keys, separated by commas.
+func (r *reading) databases() string {
+	var numbers []string
+	for field := range r.info {
+		if n, ok := strings.CutPrefix(field, "db"); ok && r.info.Parts(field)["keys"] != "" {
+			numbers = append(numbers, n)
+		}
+	}
+	slices.SortFunc(numbers, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	return strings.Join(numbers, ",")
 }
 
 // maxBusiest is how many functions and commands a snapshot names.
@@ -57,14 +81,14 @@ func costs(a, b *reading) []cost {
 		return []cost{}
 	}
 	list := []cost{} // the page needs an array, not null
-	add := func(name, label string, script bool, was, is *command.Usage, failed uint64) {
+	add := func(name, label string, script bool, was, is *command.Usage, failed uint64, moreNanos int64) {
 		u := since(was, is)
-		if u.Calls > 0 {
-			list = append(list, cost{name, label, script, float64(u.Calls) / seconds, float64(u.Nanos) / 1e9 / seconds,
+		if u.Calls > 0 || moreNanos > 0 {
+			list = append(list, cost{name, label, script, float64(u.Calls) / seconds, float64(max(0, int64(u.Nanos)+moreNanos)) / 1e9 / seconds,
 				float64(u.Percentile(99)) / 1000, float64(failed) / seconds})
 		}
 	}
-	scripts := map[string]int{}
+	scripts, more := map[string]int{}, unfinished(a, b)
 	for i, s := range a.Scripts {
 		scripts[s.Name] = i
 	}
@@ -73,7 +97,12 @@ func costs(a, b *reading) []cost {
 		if j, ok := scripts[s.Name]; ok {
 			was, before = &a.Scripts[j].Usage, sum(a.Scripts[j].Errors)
 		}
-		add(s.Name, s.Label, true, was, &s.Usage, max(sum(s.Errors), before)-before)
+		add(s.Name, s.Label, true, was, &s.Usage, max(sum(s.Errors), before)-before, more[s.Name])
+		delete(more, s.Name)
+	}
+	for _, r := range b.Running { // in their first call
+		add(r.Name, r.Label, true, &command.Usage{}, &command.Usage{}, 0, more[r.Name])
+		delete(more, r.Name)
 	}
 	commands := map[string]*command.Usage{}
 	for i := range a.Commands {
@@ -89,7 +118,7 @@ func costs(a, b *reading) []cost {
 		if was == nil {
 			was = &command.Usage{}
 		}
-		add(c.Name, c.Name, false, was, &c.Usage, since(was, &c.Usage).Failed)
+		add(c.Name, c.Name, false, was, &c.Usage, since(was, &c.Usage).Failed, 0)
 	}
 	slices.SortFunc(list, func(a, b cost) int { return cmp.Compare(b.Share, a.Share) })
 	return list
@@ -128,23 +157,27 @@ func (c *Console) watch(ctx context.Context) {
 }
 
 // maySee reports whether a user may see the server's figures: whoever may call INFO may.
-func (c *Console) maySee(w http.ResponseWriter, r *http.Request, s *session) bool {
-	reply, err := c.do(r, s, 0, [][]string{{"INFO", "errorstats"}})
-	switch {
-	case err != nil:
-		fail(w, status(err), err)
-	case isError(reply):
+func (c *Console) maySee(w http.ResponseWriter, s *session) bool {
+	allowed := c.permits(s, "INFO")
+	if !allowed {
 		fail(w, http.StatusForbidden, errors.New("this view requires permission to run INFO"))
-	default:
-		return true
 	}
-	return false
+	return allowed
 }
 
-// maySeeScripts reports whether a user may know which functions and scripts there are. INFO does not name them.
-func (c *Console) maySeeScripts(r *http.Request, s *session) (bool, error) {
-	reply, err := c.do(r, s, 0, [][]string{{"SCRIPT", "STATS", ""}}) // of none: an error in any case
-	return !bytes.Contains(reply, []byte("NOPERM")), err
+// permits asks the user's rules instead of running the command, which a busy script would get refused.
+func (c *Console) permits(s *session, call ...string) bool {
+	return c.server.Load().Permits(userName(s.user), [][]string{call})[0]
+}
+
+func (c *Console) sightOf(s *session) (sees sight) {
+	if c.permits(s, "SCRIPT", "STATS") {
+		sees |= seesScripts
+	}
+	if c.permits(s, "CLIENT", "LIST") {
+		sees |= seesClients
+	}
+	return sees
 }
 
 // lookAgain is how long a stream lasts before the browser must reconnect.
@@ -160,12 +193,7 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request, s *session) {
 		fail(w, status(err), err)
 		return
 	}
-	if !c.maySee(w, r, s) {
-		return
-	}
-	names, err := c.maySeeScripts(r, s)
-	if err != nil {
-		fail(w, status(err), err)
+	if !c.maySee(w, s) {
 		return
 	}
 	if c.streams.Add(1) > maxStreams {
@@ -174,36 +202,45 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request, s *session) {
 		return
 	}
 	defer c.streams.Add(-1)
+	c.stream(w, r, s, rules, c.sightOf(s))
+}
+
+// stream writes the events of live. While there is no snapshot it sends the event "stuck", so that the page can tell a blocked event loop
+// from a lost connection.
+func (c *Console) stream(w http.ResponseWriter, r *http.Request, s *session, rules string, sees sight) {
 	out := http.NewResponseController(w)
-	out.SetWriteDeadline(time.Now().Add(lookAgain + 10*time.Second))
 	w.Header().Set("Content-Type", "text/event-stream")
-	fmt.Fprint(w, "retry: 1000\n\n")
-	end := time.After(lookAgain)
-	for {
-		now, next := c.history.latest(names)
+	send := func(format string, args ...any) bool {
+		out.SetWriteDeadline(time.Now().Add(lookAgain))
+		_, err := fmt.Fprintf(w, format, args...)
+		return err == nil && out.Flush() == nil
+	}
+	for began, ok := time.Now(), send("retry: 1000\n\n"); ok && time.Since(began) < lookAgain; {
+		now, next := c.history.latest(sees)
 		if current, _ := c.verify(s); current != rules {
 			return
 		}
-		if !now.Point.at.IsZero() {
+		if time.Since(now.Point.at) < 2*shortPoint { // the page takes it for the present
 			text, err := json.Marshal(now)
-			if err != nil {
+			ok = err == nil && send("data: %s\n\n", text)
+		}
+		for waiting := true; waiting && ok; {
+			select {
+			case <-next:
+				waiting = false
+			case <-time.After(shortPoint + shortPoint/2):
+				ok = send("event: stuck\ndata:\n\n")
+			case <-s.life.Done():
+				return
+			case <-r.Context().Done():
 				return
 			}
-			if _, err := fmt.Fprintf(w, "data: %s\n\n", text); err != nil {
-				return
-			}
-		}
-		if out.Flush() != nil {
-			return
-		}
-		select {
-		case <-next:
-		case <-s.life.Done():
-			return
-		case <-end:
-			return
-		case <-r.Context().Done():
-			return
 		}
 	}
+}
+
+// showLeader says whether another node runs the clients' scripts. Every user may know, since MOVED tells it too.
+func (c *Console) showLeader(w http.ResponseWriter, _ *http.Request, _ *session) {
+	leader, follows := c.server.Load().Follows()
+	answer(w, map[string]any{"leader": leader, "follows": follows})
 }

@@ -155,11 +155,7 @@ func (c *Console) may(w http.ResponseWriter, r *http.Request, s *session) {
 	answer(w, allowed)
 }
 
-// do sends the commands together, and returns their replies as a JSON array.
-func (c *Console) do(r *http.Request, s *session, db int, commands [][]string) ([]byte, error) {
-	return c.send(r, s, batch{DB: db, Commands: commands})
-}
-
+// send sends the commands together, and returns their replies as a JSON array.
 func (c *Console) send(r *http.Request, s *session, ask batch) (answer []byte, err error) {
 	err = c.use(r, s, ask.DB, func(x *conn) (err error) {
 		if ask.Show {

@@ -216,7 +216,7 @@ func TestSecretsStayOutOfEveryReply(t *testing.T) {
 	}
 	proctest.Await(t, "the console's figures of the planted functions", func() bool {
 		say(p.admin, "FCALL", "returns", "0", secretValue)
-		now, _ := p.console.history.latest(true)
+		now, _ := p.console.history.latest(seesAll)
 		return slices.ContainsFunc(now.Busiest, func(c cost) bool { return c.Name == "returns" })
 	})
 	var commands [][]string

@@ -1,7 +1,8 @@
 // The error log of scripts and functions.
 
-import {run, command, map, session, Reply} from './api.js';
+import {run, command, map, Reply} from './api.js';
 import {h, attempt} from './dom.js';
+import {offer} from './offer.js';
 import {show, prose} from './text.js';
 import {scriptLink} from './header.js';
 import {number, ago} from './format.js';
@@ -20,25 +21,29 @@ const message = (text, declared, more) =>
  * errorLog shows the errors of one function, or of all.
  * @param {string | undefined} name
  * @param {(name: string) => Promise<string[]>} declared the error codes that a function declares
- * @returns {{element: HTMLElement, load: (stats?: Record<string, any>) => Promise<void>}}
+ * @returns {{element: HTMLElement, load: (stats?: Record<string, any>, follows?: boolean) => Promise<void>}}
  */
 export function errorLog(name, declared) {
   const list = h('div'), result = h('div'), tools = h('p'), opened = new Set();
   let recording = false, whole = false, shown = '';
   const label = () => { record.textContent = recording ? 'Stop recording' : 'Record failures'; };
-  const record = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
+  const record = h('button', {onclick: () => attempt(result, async () => {
     await command('SCRIPT', 'RECORD', name, recording ? 'OFF' : 'ON');
     recording = !recording;
     label();
   })});
 
-  /** @param {Record<string, any>} [stats] the function's SCRIPT STATS, for users who may not read the log */
-  async function load(stats) {
-    const filter = name && name.toLowerCase() !== 'reset' ? [name] : []; // RESET would clear the log
+  /**
+   * @param {Record<string, any>} [stats] the function's SCRIPT STATS, for users who may not read the log
+   * @param {boolean} [follows] this node is a follower, and would record none of the leader's calls
+   */
+  async function load(stats, follows) {
+    const filter = name ? [name, 'REPORT'] : [];
     const [log, status] = await run([['SCRIPT', 'ERRORS', ...filter], ...(name ? [['SCRIPT', 'RECORD', name, 'STATUS']] : [])]);
     recording = status === 1;
     label();
-    if (typeof status === 'number' && !record.parentElement) tools.append(record);
+    if (!name || typeof status !== 'number' || follows && !recording) record.remove();
+    else if (offer(record, ['SCRIPT', 'RECORD', name, 'ON']).parentElement === null) tools.append(record);
     /** @type {Record<string, any>[]} */
     const all = log instanceof Reply ? [] : log.map(map);
     const groups = all.filter(g => !name || g.name.toLowerCase() === name.toLowerCase());
@@ -46,7 +51,7 @@ export function errorLog(name, declared) {
     const items = groups.length ? groups.map(g => group(g, !name, opened)) : byCode(stats, name ? await declared(name) : []);
     const hidden = whole ? 0 : items.splice(firstGroups).length;
     const next = h('div', {}, items.length > 0 && h('ul', 'plain errors', items),
-      hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })},
+      hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats, follows); })},
         `Show ${hidden} older`)),
       log instanceof Reply ? h('p', 'soft', `The error log is not available: ${prose(log.message)}`)
         : items.length === 0 && h('p', 'empty', 'None.'));

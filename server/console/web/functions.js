@@ -1,7 +1,9 @@
 // Functions and scripts: what each costs, its source with the time of each line, and a place to try it.
 
-import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, poll} from './dom.js';
+import {run, command, request, map, Reply} from './api.js';
+import {h, attempt} from './dom.js';
+import {offer} from './offer.js';
+import {refreshing} from './refresh.js';
 import {show} from './text.js';
 import {bars} from './chart.js';
 import {link} from './route.js';
@@ -16,12 +18,20 @@ export function open(main, [name]) {
   return name ? one(main, name) : all(main);
 }
 
+// followerNote says whose calls a follower counts. It returns whether this node is one.
+async function followerNote(element) {
+  const {follows, leader} = await request('leader');
+  element.hidden = !follows;
+  element.textContent = `This node is a follower, so these figures lack the calls that the leader runs. To see, profile or record those, use the leader's console${leader && ` (${leader})`}.`;
+  return follows;
+}
+
 function all(main) {
   let total = 1;
-  const declared = declaredErrors();
+  const declared = declaredErrors(), create = h('a', {href: link('library'), hidden: true}, 'New library'), follower = h('p', {class: 'note', hidden: true});
   const list = table({search: 'Filter functions and scripts', sort: '-time', empty: 'No function or script has been called or loaded yet.',
-    more: !session.readOnly && h('a', {href: link('library')}, 'New library'), columns: [
-    {name: 'name', title: 'Name', value: f => `${f.title} ${f.name}`, cell: f => scriptLink(f.name, f.title)},
+    key: f => f.name, more: create, columns: [
+    {name: 'name', title: 'Name', value: f => `${f.title} ${f.name}`, cell: f => [...scriptLink(f.name, f.title), f.profiled && h('span', 'tag warn', 'profiling')]},
     {name: 'library', title: 'Library', cell: f => f.own ? h('a', {href: link('library', f.library)}, f.library) : f.library},
     {name: 'time', title: 'Time', number: true, class: 'share', cell: f => {
       const bar = h('i', 'bar');
@@ -35,32 +45,32 @@ function all(main) {
     {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
   const result = h('div'), log = errorLog(undefined, declared);
-  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', 'next', 'Error log'), h('section', {}, log.element));
-  const load = () => attempt(result, async () => {
-    const [stats, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
+  main.append(h('h1', {}, 'Functions and scripts'), follower, result, list.element, h('h2', 'next', 'Error log'), h('section', {}, log.element));
+  async function load() {
+    offer(create, ['FUNCTION', 'LOAD']);
+    const [[stats, libraries, callbacks]] = await Promise.all([run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]), followerNote(follower)]);
     if (stats instanceof Reply) throw stats;
-    const owners = {};
+    const owners = Object.create(null); // a function may be named constructor
     if (Array.isArray(libraries)) for (const l of libraries.map(map)) for (const f of l.functions.map(map)) owners[f.name] = l.library_name;
     if (Array.isArray(callbacks)) for (const c of callbacks.map(map)) owners[c.name] ??= c.library;
     if (Object.keys(map(stats)).some(name => name.includes('.'))) { // ALL compiles the bundled libraries
       const [parts] = await run([['FUNCTION', 'LIST', 'ALL']]);
       if (Array.isArray(parts)) for (const l of parts.map(map)) for (const c of l.commands) owners[c] = l.library_name;
     }
-    const rows = Object.entries(map(stats)).map(([name, fields]) => {
-      const s = map(fields), errors = map(s.errors);
-      return {name, title: s.name, library: isScript(name) ? 'script' : owners[name] ?? 'evald', own: name in owners,
+    const rows = stats.flatMap((name, i) => {
+      if (i % 2) return [];
+      const s = map(stats[i + 1]), errors = map(s.errors);
+      return {name, title: s.name, library: isScript(name) ? 'script' : owners[name] ?? 'evald', own: name in owners, profiled: s.profiled === 1,
         calls: s.calls, time: s.usec, p50: Number(s.p50_usec), p99: Number(s.p99_usec), used: s.last_use, codes: Object.keys(errors),
         errors: Object.values(errors).reduce((a, b) => a + b, 0)};
     });
     for (const r of rows) r.undeclared = r.codes.includes('ERR') || r.errors && (await declared(r.name).then(d => r.codes.some(c => !d.includes(c))));
     total = rows.reduce((sum, r) => sum + r.time, 0) || 1;
     const called = new Set(rows.filter(r => r.calls).map(r => r.title));
-    list.show(rows.filter(r => r.calls || !isScript(r.name) || !called.has(r.title))); // hides idle versions
-    result.replaceChildren();
+    list.show(rows.filter(r => r.calls || r.profiled || !isScript(r.name) || !called.has(r.title))); // hides idle versions
     await log.load();
-  });
-  load();
-  return poll(5000, load);
+  }
+  return refreshing(result, 5000, load).close;
 }
 
 // The title of each cause of waits, and what to do about it.
@@ -90,31 +100,39 @@ function waitTable(s) {
     })));
 }
 
+// A profile that a page has started ends this many seconds after the page's last request for it. A hidden page may get only one timer
+// event a minute.
+const profileIdle = 90;
+
 function one(main, name) {
   const waits = h('div', 'scroll');
   const result = h('div'), figures = h('div', 'figures'), histogram = h('div'), errors = errorLog(name, declaredErrors()), calls = h('div');
   const code = source(), trial = tryIt(name, () => code.text());
-  const measure = h('button', {onclick: () => attempt(result, async () => {
-    await command('SCRIPT', 'PROFILE', name, measuring ? 'OFF' : 'ON');
-    await load();
+  const profiling = (...how) => ['SCRIPT', 'PROFILE', name, ...how];
+  const measure = h('button', {hidden: true, onclick: () => attempt(result, async () => {
+    started = !measuring;
+    await command(...started ? profiling('ON', 'IDLE', profileIdle) : profiling('OFF'));
+    result.replaceChildren();
+    await view.refresh();
   })});
-  const edit = h('span', 'soft'), heading = h('h1', {}, name);
-  let measuring = false, own = false;
+  const edit = h('span', 'soft'), heading = h('h1', {}, show(name)), follower = h('p', {class: 'note', hidden: true});
+  let measuring = false, started = false, own = false;
   main.append(h('p', 'path', h('a', {href: link('functions')}, 'Functions'), ' / '),
-    heading, result, figures,
+    heading, follower, result, figures,
     h('div', 'pair', h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
     h('div', 'pair', h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
     h('div', 'pair wide', h('section', {}, h('div', 'tools', h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
-    const [stats, text, profile] = await run([['SCRIPT', 'STATS', name], ['SCRIPT', 'SHOW', name], ['SCRIPT', 'PROFILE', name, 'REPORT']]);
+    const [[stats, text, profile], follows] = await Promise.all([
+      run([['SCRIPT', 'STATS', name, 'REPORT'], ['SCRIPT', 'SHOW', name], profiling('REPORT')]), followerNote(follower)]);
     const library = !isScript(name) && /^#!lua\s.*\bname=(\S+)/.exec(text)?.[1];
     if (stats instanceof Reply) throw stats;
     const s = map(stats[1]), changed = !(text instanceof Reply) && text !== code.text();
     if (isScript(name)) heading.textContent = `${show(s.name)} (${name.slice(0, 8)})`;
     // Both come before the source is shown, so that the page does not move afterwards. A very long source gets no hints.
     if (changed) await header(name, text).then(trial.describe, () => {});
-    await errors.load(s);
+    await errors.load(s, follows);
     const figure = (title, value) => h('div', {}, h('span', {}, title), h('strong', {}, value));
     figures.replaceChildren(figure('Calls', number(s.calls)), figure('Total time', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
       figure('Longest', micros(Number(s.max_usec))), figure('Commands per call', s.calls ? number(s.commands / s.calls) : '–'),
@@ -130,6 +148,7 @@ function one(main, name) {
     measuring = !(profile instanceof Reply);
     const {lines: measured = [], measured: runs = 1, uncounted_usec: uncounted} = measuring ? map(profile) : {}, lines = measured.map(map);
     measure.textContent = measuring ? 'Stop profiling' : 'Profile lines';
+    if (follows && !measuring) measure.hidden = true; else offer(measure, profiling('ON'));
     if (library && !own) {
       const [list] = await run([['FUNCTION', 'LIST', 'LIBRARYNAME', library]]);
       own = list.length > 0;
@@ -151,6 +170,8 @@ function one(main, name) {
     calls.replaceChildren(...(Object.keys(called).length ? [h('p', {}, 'Commands per call: ', Object.entries(called).sort((a, b) => b[1] - a[1])
       .map(([c, n]) => [h('code', {}, c.toUpperCase()), ` ${number(n / (runs || 1))} `]))] : []));
   }
-  attempt(result, load);
-  return poll(5000, () => attempt(result, load));
+  const view = refreshing(result, 5000, load);
+  const send = how => started && run([profiling(how)]).catch(() => {}); // if it fails, the profile ends by itself
+  const renewal = setInterval(() => document.hidden && send('REPORT'), 20e3);
+  return () => { view.close(); clearInterval(renewal); send('OFF'); };
 }

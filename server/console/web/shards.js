@@ -1,6 +1,6 @@
 // The bar that says which shard the console shows, with links to the other shards of the machine.
 
-import {command, request} from './api.js';
+import {request} from './api.js';
 import {h, thead} from './dom.js';
 
 /** The number of this page's shard; undefined on an unsharded server. @type {string | undefined} */
@@ -23,13 +23,18 @@ export async function showShards() {
   }
 }
 
-/** shardTable lists the shards of all machines. @returns {Promise<HTMLElement>} */
-export async function shardTable() {
-  /** @type {{Number: number, Slots: string, Leader: number, Nodes: {ID: number, Host: string, Port: number, Alive: boolean}[] | null}[]} */
-  const all = JSON.parse(await command('CLUSTER', 'TOPOLOGY'));
+/**
+ * shardTable lists the shards of all machines, from CLUSTER TOPOLOGY. This node learns of another shard's followers through its leader.
+ * @param {{Number: number, Slots: string, Leader: number, Local?: object,
+ *   Nodes: {ID: number, Host: string, Port: number, Alive: boolean}[] | null}[]} all
+ * @returns {HTMLElement}
+ */
+export function shardTable(all) {
   const rows = all.map(s => {
     const nodes = s.Nodes ?? [], leader = nodes.find(n => n.ID === s.Leader);
-    const cells = [s.Number, leader ? `${leader.Host}:${leader.Port}` : 'none', `${nodes.filter(n => n.Alive).length} of ${nodes.length}`,
+    const state = !leader?.Alive && [' ', h('span', 'tag bad', 'unreachable')];
+    const up = leader?.Alive || s.Local ? `${nodes.filter(n => n.Alive).length} of ${nodes.length}` : 'unknown';
+    const cells = [s.Number, leader ? [`${leader.Host}:${leader.Port}`, state] : h('span', 'tag bad', 'none'), up,
       s.Slots.replaceAll(',', ', ') || 'none'];
     return h('tr', {}, cells.map(c => h('td', {}, c)));
   });
