@@ -68,9 +68,10 @@ func testStoppedServer(t *testing.T, browser context.Context, s *site) {
 	s.Kill()
 	p.sees(outage+". Its health is unknown", "the last contact was at")
 	p.showsNo(healthy)
-	p.press("gp") // a view that loads nothing
+	p.click("Prompt") // a view that loads nothing
+	p.sees("db0>")
 	p.marksOld(true)
-	p.press("gn")
+	p.click("Overview")
 	p.sees("Its health is unknown")
 	p.showsNo(healthy)
 	s.Restart()
@@ -218,8 +219,10 @@ func testProfiling(t *testing.T, browser context.Context, s *site) {
 		"for i = 1, 5000 do s = s + i % 7 end\nredis.call('LRANGE', keys[1], 0, -1)\nreturn s end)")
 	p, colleague := newTab(t, browser), newTab(t, browser)
 	p.open(s.url + "#/functions/sum")
+	s.do(t, "CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 100000")
 	p.click("Profile lines")
 	p.sees("Stop profiling")
+	s.client.Want("...PROFILE sum ON IDLE 90...", "SLOWLOG GET -1") // so it also ends if the page is closed
 	s.do(t, "FCALL sum 1 list")
 	p.awaits(`document.querySelector('.time.hot + code')?.textContent.includes('LRANGE')`)
 	colleague.open(s.url + "#/functions")

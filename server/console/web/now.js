@@ -95,7 +95,8 @@ export function open(main) {
   }, problem => {
     running.update([]);
     const text = problem ? `${problem}. Its health is unknown.` : 'Checking …';
-    if (verdict.textContent !== text) verdict.replaceChildren(problem ? h('ul', {}, h('li', 'bad', text)) : h('p', {}, text));
+    if (!problem && failure.hasChildNodes()) verdict.replaceChildren(); // such as a missing permission
+    else if (verdict.textContent !== text) verdict.replaceChildren(problem ? h('ul', {}, h('li', 'bad', text)) : h('p', {}, text));
     if (problem) reveal();
   });
   return () => { stop(); reveal(); for (const c of [...list, lag, io]) c.close(); };
