@@ -167,7 +167,7 @@ func testMemory(t *testing.T, browser context.Context, s *site) {
 	p.open(s.url)
 	p.awaits(fmt.Sprintf(`import('./live.js').then(live => live.latest()?.point[0] > %d)`, ended))
 	p.awaits(chart("Memory") + ".includes('max 512 MB')")
-	if got := p.eval("%s", chart("Memory")); !proctest.Matches(got, "Memory\n... MB\nused ... MB...RSS ...") {
+	if got := p.eval("%s", chart("Memory")); !proctest.Matches(got, "Memory\n... MB\nmax 512 MB\nRSS ...") {
 		t.Errorf("the memory chart shows %q, want used_memory first", got)
 	}
 	scripts := p.eval(`[...document.querySelectorAll('.legend span')].find(e => e.textContent.startsWith('scripts')).textContent`)

@@ -23,8 +23,8 @@ export function chart({title, lines, format, stack, limit, hint}) {
     value.textContent = p ? format(stack ? total(p) : p[columns[0]]) : '–';
     const order = lines.map((l, n) => [n, p?.[columns[n]] ?? 0]);
     if (stack) order.sort((a, b) => b[1] - a[1]); // there may be no room for all
-    legend.replaceChildren(...(lines.length < 2 ? [] : order.map(([n]) => h('span', 'c' + (lines[n].color ?? n + 1),
-      lines[n].label + ' ' + (p ? format(p[columns[n]]) : '–')))));
+    legend.replaceChildren(...order.filter(([n]) => lines[n].label).map(([n]) => h('span', 'c' + (lines[n].color ?? n + 1),
+      lines[n].label + ' ' + (p ? format(p[columns[n]]) : '–'))));
   }
   const total = p => columns.reduce((sum, c) => sum + (p[c] ?? 0), 0);
 

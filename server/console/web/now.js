@@ -1,7 +1,7 @@
 // The overview: load, history and findings.
 
 import {request, run, command, map} from './api.js';
-import {h, attempt, thead} from './dom.js';
+import {h, attempt, note, thead} from './dom.js';
 import {show, prose, cut} from './text.js';
 import {offer, may} from './offer.js';
 import {runningScripts} from './running.js';
@@ -21,8 +21,8 @@ const charts = () => [
   chart({title: 'Commit', lines: [{name: 'commit', label: 'commit'}, {name: 'sync', label: 'sync', color: 2}], format: micros,
     hint: 'Time until writes are durable'}),
   chart({title: 'Memory', format: bytes, hint: 'used_memory, which maxmemory limits, and the resident size of the process',
-    lines: [{name: 'memory', label: 'used'}, {name: 'maxmemory', label: 'max', color: 2}, {name: 'rss', label: 'RSS', color: 5}]}),
-  chart({title: 'Memory by component', stack: true, format: bytes, lines: [{name: 'data', label: 'data'}, {name: 'clientBuffers', label: 'clients', color: 2},
+    lines: [{name: 'memory'}, {name: 'maxmemory', label: 'max', color: 2}, {name: 'rss', label: 'RSS', color: 5}]}),
+  chart({title: 'Memory shares', stack: true, format: bytes, lines: [{name: 'data', label: 'data'}, {name: 'clientBuffers', label: 'clients', color: 2},
     {name: 'scripts', label: 'scripts', color: 3}, {name: 'undo', label: 'undo', color: 4}, {name: 'garbage', label: 'garbage', color: 5}, {name: 'store', label: 'store', color: 6}]}),
   chart({title: 'Disk', stack: true, format: bytes, lines: [{name: 'live', label: 'live'}, {name: 'reclaimable', label: 'reclaimable', color: 5}],
     hint: 'Size of the store’s tables. Compactions free the reclaimable part'}),
@@ -66,7 +66,7 @@ export function open(main) {
     failure.replaceChildren();
     draw();
   }
-  const reload = () => attempt(failure, load);
+  const reload = () => load().catch(e => failure.replaceChildren(note(`The charts are missing: ${e.message}`, true)));
   // The rest waits for the findings, which would push it down.
   const reveal = () => { delete main.dataset.waiting; };
   main.dataset.waiting = '';
