@@ -90,11 +90,5 @@ export function ask({title, content, yes}) {
   });
 }
 
-// poll repeats f while the page is visible, until its result is called.
-export function poll(ms, f) {
-  const timer = setInterval(() => document.hidden || f(), ms);
-  return () => clearInterval(timer);
-}
-
 // thead is a row of titles. isNumber(i, title) aligns a column.
 export const thead = (titles, isNumber) => h('thead', {}, h('tr', {}, titles.map((t, i) => h('th', {scope: 'col', class: isNumber(i, t) && 'number'}, t))));
