@@ -57,7 +57,8 @@ func (w *profiledWorld) profileScript(lines ...string) (map[int]float64, map[int
 }
 
 func TestProfileLeavesOutItsOwnTime(t *testing.T) {
-	usec, runs := newProfiledWorld(t).profileScript("local s = 0", "for i = 1, 5000 do s = s + i % 7 end", "redis.call('WORK', 190)", "return s")
+	usec, runs := newProfiledWorld(t).profileScript("local s = 0", "for i = 1, 5000 do s = s + i % 7 end", "redis.call('WORK', 190)",
+		"return s")
 	if usec[2] > 20 || usec[3] < 190 || usec[3] > 191 || runs[2] != 5001 {
 		t.Errorf("us = %v, runs = %v, want a few us and 5001 runs for the loop, and 190 us for the command", usec, runs)
 	}
@@ -79,7 +80,8 @@ func TestProfileCountsEmptyLoops(t *testing.T) {
 
 // What follows the return of a function belongs to its caller's line.
 func TestProfileAfterAReturn(t *testing.T) {
-	usec, _ := newProfiledWorld(t).profileScript("local function f()\nreturn 500\nend", "local s = string.rep('a', f()):find('a-%d')", "return 1")
+	usec, _ := newProfiledWorld(t).profileScript("local function f()\nreturn 500\nend", "local s = string.rep('a', f()):find('a-%d')",
+		"return 1")
 	if usec[2] > 0.1 || usec[4] < 1 {
 		t.Errorf("us = %v, want the time of find on line 4", usec)
 	}
@@ -132,7 +134,8 @@ func TestIdleProfileEnds(t *testing.T) {
 	if p := w.r.loader.measured([]byte("f")).profile; p.measured != 0 {
 		t.Error("a call is measured after the end of the profile")
 	}
-	for call, reply := range map[string]string{"REPORT": "is off", "ON IDLE 0": "between 1 and", "ON IDLE": "syntax", "OFF IDLE 5": "syntax"} {
+	for call, reply := range map[string]string{"REPORT": "is off", "ON IDLE 0": "between 1 and", "ON IDLE": "syntax",
+		"OFF IDLE 5": "syntax"} {
 		if got := w.do(strings.Fields("SCRIPT PROFILE f " + call)...); !strings.Contains(got, reply) {
 			t.Errorf("%s = %q, want %q", call, got, reply)
 		}

@@ -52,7 +52,8 @@ func (s *Server) Figures() (f Figures, ok bool) {
 		}
 		if s.shards.Enabled() {
 			n := s.shards.Network()
-			f.Shards = slices.DeleteFunc(slices.Clone(n.Topology().Shards), func(o shard.Shard) bool { return o.Removed || o.Number == n.Self() })
+			omitted := func(o shard.Shard) bool { return o.Removed || o.Number == n.Self() }
+			f.Shards = slices.DeleteFunc(slices.Clone(n.Topology().Shards), omitted)
 		}
 	})
 	return f, ok

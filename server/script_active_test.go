@@ -40,7 +40,8 @@ func TestClientOfARunningScriptIsNotIdle(t *testing.T) {
 			c.active -= time.Minute.Milliseconds()
 		}
 	})
-	if got := newWire(t, s.Dial()).do("CLIENT LIST IDLE 30"); strings.Contains(got, "cmd=eval") || !strings.Contains(got, "cmd=function|stats") {
+	if got := newWire(t, s.Dial()).do("CLIENT LIST IDLE 30"); strings.Contains(got, "cmd=eval") || !strings.Contains(got,
+		"cmd=function|stats") {
 		t.Errorf("the idle clients are %s, want all but the script's", got)
 	}
 	slow.end()

@@ -16,7 +16,8 @@ import (
 // nodes makes the members a:1, b:1 and so on, of which those with a 1 are alive.
 func nodes(alive string) (list []cluster.Node) {
 	for i, digit := range alive {
-		list = append(list, cluster.Node{ID: uint64(i + 1), Host: string(rune('a' + i)), Port: 1, Alive: digit == '1', Lag: 3 * time.Second})
+		list = append(list, cluster.Node{ID: uint64(i + 1), Host: string(rune('a' + i)), Port: 1, Alive: digit == '1',
+			Lag: 3 * time.Second})
 	}
 	return list
 }

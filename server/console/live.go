@@ -84,7 +84,8 @@ func costs(a, b *reading) []cost {
 	add := func(name, label string, script bool, was, is *command.Usage, failed uint64, moreNanos int64) {
 		u := since(was, is)
 		if u.Calls > 0 || moreNanos > 0 {
-			list = append(list, cost{name, label, script, float64(u.Calls) / seconds, float64(max(0, int64(u.Nanos)+moreNanos)) / 1e9 / seconds,
+			list = append(list, cost{name, label, script, float64(u.Calls) / seconds, float64(max(0,
+				int64(u.Nanos)+moreNanos)) / 1e9 / seconds,
 				float64(u.Percentile(99)) / 1000, float64(failed) / seconds})
 		}
 	}

@@ -64,7 +64,8 @@ func TestMay(t *testing.T) {
 	const ask = `{"Commands": [["GET", "a:1"], ["SET", "a:1"], ["SET", "b:1", "v"], ["GET", "b:1"], ["CLIENT", "KILL"], ["nonsense"], []]}`
 	for readOnly, want := range map[bool]string{false: "[true,true,false,true,false,false,false]",
 		true: "[true,false,false,true,false,false,false]"} {
-		b := newConsole(t, Options{ReadOnly: readOnly}, "ACL SETUSER ann on >secret ~a:* %R~b:* +@read +@write +acl|log +@connection -client|kill")
+		b := newConsole(t, Options{ReadOnly: readOnly},
+			"ACL SETUSER ann on >secret ~a:* %R~b:* +@read +@write +acl|log +@connection -client|kill")
 		b.login("ann", "secret")
 		if _, got := b.send("may", ask); got != want {
 			t.Errorf("read-only %v: %s, want %s", readOnly, got, want)

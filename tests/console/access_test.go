@@ -41,7 +41,8 @@ func testSelectors(t *testing.T, browser context.Context, s *site) {
 
 func testOffers(t *testing.T, browser context.Context, s *site) {
 	s.load("A", "B")
-	s.client.Do("FUNCTION LOAD", "#!lua name=jobs\nredis.register_cron{name = 'digest', schedule = '0 0 29 2 *', callback = function() end}")
+	s.client.Do("FUNCTION LOAD",
+		"#!lua name=jobs\nredis.register_cron{name = 'digest', schedule = '0 0 29 2 *', callback = function() end}")
 	s.do(t, "ACL SETUSER root on >secret ~* +@all", "ACL SETUSER default >strong", "ACL SETUSER viewer on >secret ~* +@read +client|list "+
 		"+slowlog|get +trigger|list +function|list +function|versions +script|stats +script|show")
 	for _, user := range []string{"root", "viewer"} {

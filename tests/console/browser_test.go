@@ -244,7 +244,8 @@ func (p *tab) lacks(texts ...string) {
 func (p *tab) login(user, password string) {
 	p.t.Helper()
 	p.sees("Its permissions apply")
-	p.eval(`(f => { f.username.value = %q; f.password.value = %q; f.requestSubmit(); })(document.querySelector('.login form'))`, user, password)
+	p.eval(`(f => { f.username.value = %q; f.password.value = %q; f.requestSubmit(); })(document.querySelector('.login form'))`, user,
+		password)
 }
 
 // press types text, or presses keys, where the cursor is.

@@ -275,7 +275,8 @@ func testFewRights(t *testing.T, browser context.Context, s *site) {
 func testHostileData(t *testing.T, browser context.Context, s *site) {
 	const evil = `<img/src=x/onerror=hacked=1><script>hacked=1</script>`
 	s.do(t, "SET "+evil+" "+evil, "HSET h "+evil+" "+evil, "SADD s "+evil, "ZADD lb:{"+evil+"} 1 "+evil, "RPUSH l "+evil, "XADD x * "+evil+" "+evil,
-		"SET lock:{"+evil+"} "+evil+" EX 9999", "CLIENT SETNAME "+evil, "ACL SETUSER "+evil+" on ~"+evil, "CONFIG SET slowlog-log-slower-than 0")
+		"SET lock:{"+evil+"} "+evil+" EX 9999", "CLIENT SETNAME "+evil, "ACL SETUSER "+evil+" on ~"+evil,
+		"CONFIG SET slowlog-log-slower-than 0")
 	s.client.Want("..."+evil+" x...", "EVAL", "-- "+evil+"\nreturn redis.error_reply('"+evil+" x')", "1", evil)
 	s.client.Do("FUNCTION LOAD", "#!lua name=evil\n-- "+evil+"\nredis.register_function('evil', function() return '"+evil+"' end)")
 	s.do(t, "FCALL evil 0")

@@ -21,7 +21,8 @@ func TestEditor(t *testing.T) {
 	t.Run("Shards", func(t *testing.T) { // through a shard that does not have the catalog
 		port := proctest.FreePorts(t, 2)
 		s := proctest.StartShards(t, bin, 2, 1, "--in-memory", "--set", "http-port="+port)
-		testEditorColleague(t, browser, &site{url: "http://127.0.0.1:" + port + "/shard/1/console/", client: proctest.Dial(t, s.Addr(1, 0))})
+		testEditorColleague(t, browser, &site{url: "http://127.0.0.1:" + port + "/shard/1/console/", client: proctest.Dial(t, s.Addr(1,
+			0))})
 	})
 }
 

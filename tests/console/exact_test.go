@@ -69,7 +69,8 @@ func TestRenderer(t *testing.T) {
 	p := newTab(t, newBrowser(t))
 	p.open(newSite(t, proctest.Build(t)).url + "#/prompt")
 	p.awaits(`Promise.all([import('./text.js'), import('./api.js'), import('./input.js')]).then(([text, api, {bytesInput}]) => {
-		const parts = [...'\0\t\n\r "\'\\xna0(\x7f\x80\xa0\xc2\xff', '\xc3\xa9', '\xf0\x9f\x98\x80', '\xe2\x80\xa8', '\xef\xbb\xbf', '(nil)'];
+		const parts = [...'\0\t\n\r "\'\\xna0(\x7f\x80\xa0\xc2\xff', '\xc3\xa9', '\xf0\x9f\x98\x80',
+			'\xe2\x80\xa8', '\xef\xbb\xbf', '(nil)'];
 		let seed = 1;
 		const random = n => (seed = seed * 48271 % 2147483647) % n;
 		const string = () => api.fromBytes(Array.from({length: random(6)}, () => parts[random(parts.length)]).join(''));

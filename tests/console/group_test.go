@@ -43,7 +43,8 @@ func (c consoles) open(t *testing.T, browser context.Context, node int, view str
 // nodeRow waits until the Cluster view has a row for a node that matches a regular expression of JavaScript.
 func (p *tab) nodeRow(addr, pattern string) {
 	p.t.Helper()
-	p.awaits(`[...document.querySelectorAll('tbody tr')].some(r => r.innerText.startsWith('` + addr + `') && /` + pattern + `/.test(r.innerText))`)
+	p.awaits(`[...document.querySelectorAll('tbody tr')].some(r => r.innerText.startsWith('` + addr + `') && /` + pattern +
+		`/.test(r.innerText))`)
 }
 
 func testGroupInMode(t *testing.T, browser context.Context, bin, mode string) {

@@ -144,7 +144,8 @@ func testPreemptedScript(t *testing.T, browser context.Context, s *site) {
 // testBusyFunction opens the page while every other command gets BUSY.
 func testBusyFunction(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "CONFIG SET script-concurrency no busy-reply-threshold 100")
-	s.client.Do("FUNCTION LOAD", "#!lua name=l\nredis.register_function('spin', function(k) redis.call('SET', k[1], 1) while true do end end)")
+	s.client.Do("FUNCTION LOAD",
+		"#!lua name=l\nredis.register_function('spin', function(k) redis.call('SET', k[1], 1) while true do end end)")
 	caller := s.Dial()
 	caller.Send("FCALL spin 1 hot")
 	s.client.Await("BUSY...", "INCR writes")

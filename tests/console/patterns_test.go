@@ -173,7 +173,8 @@ func takeLocks(p *tab, c *client.Client, name string) []string {
 	p.check(client.NewSemaphore(c, name, 9, holding("s2", 11)).TryAcquire(ctx, 3))
 	p.check(client.NewElection(c, name, "10.0.0.1:80", holding("n1", 12)).Campaign(ctx, nil))
 	rows := []string{"|m|mutex|2", "2|u|mutex|3", ":a|many|mutex|4", ":b|many|mutex|4", "|re|reentrant, 2 holds|5", "|7:f|fair lock|6",
-		"|r1|read lock|7", "|r2|read lock|8", "2|w|write lock|9", "|s1|semaphore, 1 permit|10", "|s2|semaphore, 3 permits|11", "|n1|leader|12"}
+		"|r1|read lock|7", "|r2|read lock|8", "2|w|write lock|9", "|s1|semaphore, 1 permit|10", "|s2|semaphore, 3 permits|11",
+		"|n1|leader|12"}
 	for i, row := range rows {
 		rows[i] = "shop:" + name + row + " h 00"
 	}
@@ -333,7 +334,8 @@ func testLimits(t *testing.T, a *app) {
 		want = append(want, fmt.Sprintf("%s|%s of %s", name, state[2], state[1]))
 	}
 	for rule, limit := range map[string]client.Limit{
-		"fixed 10 86400000": client.FixedWindow{Limit: 10, Window: day}, "sliding_log 11 86400000": client.SlidingLog{Limit: 11, Window: day},
+		"fixed 10 86400000": client.FixedWindow{Limit: 10, Window: day}, "sliding_log 11 86400000": client.SlidingLog{Limit: 11,
+			Window: day},
 		"sliding_counter 12 86400000": client.SlidingCounter{Limit: 12, Window: day},
 		"token_bucket 13 1 86400000":  client.TokenBucket{Capacity: 13, Refill: 1, Interval: day},
 		"gcra 13 1 86400000":          client.GCRA{Burst: 14, Count: 1, Period: day},
@@ -448,7 +450,8 @@ func testCaches(t *testing.T, a *app) {
 // testLookalikes has an application's own keys, whose names are like those of the patterns.
 func testLookalikes(t *testing.T, a *app) {
 	later := strconv.FormatInt(a.now.Add(time.Hour).UnixMilli(), 10)
-	a.site.do(t, "SET lock:foo me EX 99", "SET lock:{door} open", "HSET lock:{safe} code 7", "SET lock:{x}:fence wood", "SET fair:{book} Rome",
+	a.site.do(t, "SET lock:foo me EX 99", "SET lock:{door} open", "HSET lock:{safe} code 7", "SET lock:{x}:fence wood",
+		"SET fair:{book} Rome",
 		"ZADD leaderboard:1 5 ann", "ZADD lb:{plain} 5 ann", "ZADD user:1 5 ann", "HSET user:1:info order 7 ranks many",
 		"ZADD user:1:scores 5 ann", "HSET site:stats hit 5", "HSET page:{1}:stats hit 5", "HSET page:{2}:stats hit 5 views 9",
 		"EXPIRE page:{2}:stats 99", "HSET cache:{1}:stats views 9", "HSET cache:{2} name tea", "HSET leader:{team} name ann",

@@ -17,7 +17,8 @@ const caller = run => run.addr ? ` Called by ${run.client && show(run.client) + 
 /** @param {Run} run @returns {Promise<void>} */
 async function kill(run) {
   const title = prose(run.title);
-  const content = h('p', {}, `Its caller gets an error, and ${run.wrote ? 'its writes are' : 'any writes would be'} rolled back.${caller(run)}`);
+  const writes = run.wrote ? 'its writes are' : 'any writes would be';
+  const content = h('p', {}, `Its caller gets an error, and ${writes} rolled back.${caller(run)}`);
   if (!await ask({title: `Kill ${title}?`, content, yes: 'Kill it'})) return;
   try {
     await command(...killCommand(run));

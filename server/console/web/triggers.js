@@ -85,7 +85,8 @@ export function open(main, [name, after = '0']) {
   let now = 0;
   /** @type {Action} */
   const action = (title, ...args) => offer(h('button', {onclick: () => attempt(result, async () => {
-    if (title === 'Drop' && !await ask({title: 'Drop this dead letter?', content: h('p', {}, 'It cannot be retried afterwards.'), yes: 'Drop'})) return;
+    const warning = {title: 'Drop this dead letter?', content: h('p', {}, 'It cannot be retried afterwards.'), yes: 'Drop'};
+    if (title === 'Drop' && !await ask(warning)) return;
     await command('TRIGGER', ...args).finally(view.refresh);
     toast(outcomes[title]);
     result.replaceChildren();
