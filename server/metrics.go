@@ -64,12 +64,14 @@ func (s *Server) Figures() (f Figures, ok bool) {
 func (s *Server) Follows() (leader string, follows bool) {
 	s.Do(func() {
 		m := &s.member
-		if follows = m.inCluster() && !m.leads || s.ks.Linked(); m.inCluster() && m.leader() != nil {
+		if follows = s.follows(); m.inCluster() && m.leader() != nil {
 			leader = m.leader().Addr()
 		}
 	})
 	return leader, follows
 }
+
+func (s *Server) follows() bool { return s.member.inCluster() && !s.member.leads || s.ks.Linked() }
 
 func copyUsage(u *command.Usage) command.Usage {
 	c := *u

@@ -173,11 +173,15 @@ func (ac *accounts) RevokeChannels(u *acl.User) {
 	}
 }
 
-// Permits reports for each call whether a user's rules allow it. It adds nothing to ACL LOG. Any goroutine may call it.
+// Permits reports for each call whether a user's rules allow it, and whether this node would take it: a follower takes no writes. It
+// adds nothing to ACL LOG. Any goroutine may call it.
 func (s *Server) Permits(user string, calls [][]string) []bool {
 	allowed := make([]bool, len(calls))
 	s.Do(func() {
-		u := s.acl.Users[user]
+		u, follows := s.acl.Users[user], s.follows()
+		needsLeader := func(f command.Flags) bool {
+			return f&(command.Write|command.MayReplicate) != 0 && f&command.ClusterWide == 0
+		}
 		for i, call := range calls {
 			var args [][]byte
 			for _, a := range call {
@@ -188,7 +192,7 @@ func (s *Server) Permits(user string, calls [][]string) []bool {
 				for err == nil && len(args) < max(spec.Arity, -spec.Arity) { // the search for keys relies on the arity
 					args = append(args, nil)
 				}
-				allowed[i] = err == nil && u.Check(spec, args) == nil
+				allowed[i] = err == nil && u.Check(spec, args) == nil && !(follows && needsLeader(spec.Flags))
 			}
 		}
 	})

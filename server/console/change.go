@@ -36,6 +36,7 @@ type change struct {
 	Steps   []step
 	Delete  string // an ID: after the steps, keep the key's value and delete the key
 	Restore string // the ID of a deletion: after the steps, create the key again
+	Export  string // the ID of a deletion: only answer with the key's DUMP, for a key that this node cannot restore
 	Rebuild bool   // restore with the commands of the key's type, for a user who may not run RESTORE
 }
 
@@ -77,6 +78,14 @@ func (c *Console) change(w http.ResponseWriter, r *http.Request, s *session) {
 	}
 	var result outcome
 	switch {
+	case ask.Export != "":
+		key := c.deleted.find(s, ask.Export)
+		if key == nil {
+			fail(w, http.StatusGone, errNotKept)
+		} else {
+			answer(w, key.payload)
+		}
+		return
 	case ask.Delete != "":
 		result, err = c.deleteKey(r, s, ask)
 	case ask.Restore != "":

@@ -223,7 +223,7 @@ func (f *findings) memory(p *point, now *reading) {
 	if rate := p.values[evicted]; rate > 0 {
 		f.since(f.add(false, "keys", "Keys are evicted at %s per second: the data no longer fits in %s.", number(rate), size(limit)), evicted, 0.01)
 	} else if limit > 0 && used > fullMemory*limit {
-		what := "Keys will be evicted soon."
+		what := "When it is full, writes evict keys."
 		if now.info["maxmemory_policy"] == "noeviction" {
 			what = "Writes will be refused when it is full."
 		}

@@ -115,7 +115,7 @@ func (p *tab) sees(texts ...string) {
 		var statuses []string
 		for err := p.pollText(text); err != nil; err = p.pollText(text) {
 			status := p.eval(`document.querySelector('.count[role=status]:has(+ button)')?.textContent ?? ''`)
-			if status == "" || slices.Contains(statuses, status) {
+			if status == "" || strings.HasPrefix(status, "All ") || slices.Contains(statuses, status) {
 				p.t.Fatalf("the page does not show %q: %v\nbut: %.3000s", text, err, p.text())
 			}
 			statuses = append(statuses, status)

@@ -4,6 +4,7 @@ package console
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
@@ -114,7 +115,7 @@ func TestKeyWrites(t *testing.T) {
 	browser, bin := newBrowser(t), proctest.Build(t)
 	for name, test := range map[string]func(keyPage){"Edit": testEditConflicts, "BusyKey": testEditOfBusyKey, "Elements": testElementUndo,
 		"Expiry": testExpiry, "Delete": testDeleteKey, "OneDeletion": testOneDeletion, "Add": testAddConflicts, "Exact": testExactValues,
-		"Permissions": testKeyPermissions, "Structure": testNoRawWriteToStructure} {
+		"Permissions": testKeyPermissions, "Structure": testNoRawWriteToStructure, "ShiftedList": testShiftedList} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, bin, "--in-memory", "--set", "enable-debug-command=yes")
 			test(keyPage{newTab(t, browser), s.url, s.client})
@@ -490,15 +491,46 @@ func testKeyWritesInGroup(t *testing.T, browser context.Context, bin string) {
 	other, follower := c.Dial(t, leader), (leader+1)%3
 	testEditDeleteUndo(keyPage{newTab(t, browser), urls[leader], other}, "h")
 
-	// A follower says where to write.
+	// A follower offers no write, and says where to make it.
 	p := keyPage{newTab(t, browser), urls[follower], other}
-	p.show("h")
-	p.edit("new")
 	for _, mode := range []string{"auto", "standalone"} {
 		c.Dial(t, follower).Do("CONFIG SET cluster-client-mode", mode)
-		p.eval(`document.querySelector('td .note')?.remove()`)
-		p.click("Save")
-		p.sees("Use the console of the leader, " + c.Addrs[leader])
-		other.Want("theirs", "HGET h f")
+		p.open("about:blank")
+		p.show("h")
+		p.sees("theirs", "use the console of the node "+c.Addrs[leader])
+		p.lacks("Edit", "Delete")
 	}
+
+	// An Undo that its node can no longer make hands the value over.
+	p = keyPage{newTab(t, browser), urls[leader], other}
+	p.show("h")
+	p.click("Delete")
+	p.sees("The key does not exist")
+	next := c.Dial(t, follower)
+	next.Do("CONFIG SET cluster-client-mode cluster")
+	other.Do("CLUSTER FAILOVER TO", next.Try("CLUSTER MYID"))
+	p.sees("This node is a follower")
+	p.undo("Use the console of the leader, " + c.Addrs[follower])
+	p.eval(`(create => { URL.createObjectURL = blob => {
+		blob.bytes().then(bytes => { window.saved = btoa(String.fromCharCode(...bytes)); });
+		return create(blob);
+	}; })(URL.createObjectURL)`)
+	p.click("Download the old value")
+	p.until("window.saved")
+	dump, err := base64.StdEncoding.DecodeString(p.eval("saved"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.Do("RESTORE h 0", string(dump))
+	next.Want("theirs", "HGET h f")
+}
+
+// testShiftedList has a push that moves an equal value to the index that is being edited.
+func testShiftedList(p keyPage) {
+	p.show("twins", "RPUSH twins a b")
+	p.edit("X")
+	p.write("LPUSH twins a")
+	p.click("Save")
+	p.sees("changed the element 1 from b to a")
+	p.other.Want("a", "LINDEX twins 0")
 }

@@ -84,7 +84,8 @@ export function release(place, s, keys, {id, count, detail}) {
       : {commands: [command], outcome: once}});
 }
 
-/** @type {(place: Place, s: Structure, what: string, keys: string[], loses: string) => HTMLElement} */
-export const deleteAll = (place, s, what, keys, loses) => action(place, {label: `Delete ${what}`, commands: [['UNLINK', ...keys]],
+/** @type {(place: Place, s: Structure, what: string, command: Command, loses: string) => HTMLElement} */
+export const deleteAll = (place, s, what, command, loses) => action(place, {label: `Delete ${what}`, commands: [command],
   question: [`Delete the ${what} ${brief(s.name)}?`, `${loses} This cannot be undone.`],
-  outcome: n => n ? [true, `Deleted the ${what} ${brief(s.name)}.`] : [false, 'Nothing was deleted: the keys were already gone.']});
+  outcome: n => Array.isArray(n) ? [false, `Nothing was deleted: the ${what} has grown to ${n[0]}.`]
+    : n ? [true, `Deleted the ${what} ${brief(s.name)}.`] : [false, 'Nothing was deleted: the keys were already gone.']});

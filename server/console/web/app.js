@@ -4,6 +4,7 @@ import {session, resume, login, logout, isLeaving, onLogout} from './api.js';
 import {h, note, ask as confirm} from './dom.js';
 import {listen, onState} from './live.js';
 import {forgetOffers} from './offer.js';
+import {isFollower} from './follower.js';
 import {link, where} from './route.js';
 import {seconds} from './format.js';
 import {shard, showShards} from './shards.js';
@@ -36,7 +37,7 @@ const views = [
 
 const main = document.getElementById('main'), nav = document.getElementById('nav');
 const status = document.getElementById('status'), who = document.getElementById('who');
-let close = null, stopStatus = null, silent = '';
+let close = null, stopStatus = null, silent = '', lastRole = '';
 
 const menu = views.filter(v => v.key);
 nav.append(...menu.map(v => h('a', {href: link(v.name), title: `g ${v.key}`}, v.title)));
@@ -45,6 +46,7 @@ function open() {
   if (!session.token) return;
   close?.();
   forgetOffers();
+  isFollower().catch(() => {});
   const {parts} = where(), view = views.find(v => v.name === parts[0]) ?? views[0];
   for (const [i, a] of [...nav.children].entries()) {
     if (menu[i].name === (view.within ?? view.name)) a.setAttribute('aria-current', 'page'); else a.removeAttribute('aria-current');
@@ -60,6 +62,8 @@ function open() {
 function showStatus(snapshot) {
   const a = snapshot.about;
   const role = a.cluster_enabled === '1' ? (a.role === 'master' ? 'leader' : 'follower') + ' · ' : '';
+  if (role !== lastRole) { forgetOffers(); isFollower().catch(() => {}); }
+  lastRole = role;
   status.textContent = silent || `${role}${a.evald_version} · up ${seconds(Number(a.uptime_in_seconds))}`;
   status.className = silent ? 'bad' : '';
 }

@@ -2,6 +2,7 @@
 // reply is a guard: it compares the key with what the user saw.
 
 import {request, toBytes, decode, Reply} from './api.js';
+import {h} from './dom.js';
 import {show, cut} from './text.js';
 
 /** @typedef {(string|number)[]} Command */
@@ -82,4 +83,19 @@ export async function change({db, key}, steps, more) {
   if (!(found instanceof Reply)) throw step ? new Conflict(step, found) : new Error('The key no longer exists.');
   if (found.message.startsWith('WRONGTYPE')) throw new Error('Another client has replaced the key by one of another type.');
   throw found.message === 'ERR the value is too large' && step?.expect !== undefined ? new Conflict(step) : found;
+}
+
+/**
+ * Adds to the error of an Undo a button that saves what the Undo holds. The key may have moved to a node whose console does not have it.
+ * @param {Error} error @param {string} file its name @param {() => Promise<string>} read returns a string of bytes @param {string} [hint]
+ * @returns {Error}
+ */
+export function withDownload(error, file, read, hint = '') {
+  const note = h('span', {}, hint);
+  const onclick = () => read().then(bytes => {
+    const href = URL.createObjectURL(new Blob([Uint8Array.from(bytes, c => c.charCodeAt(0))]));
+    h('a', {href, download: file}).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60e3);
+  }, e => { note.textContent = e.message; });
+  return Object.assign(error, {rescue: h('span', 'below', h('button', {onclick}, 'Download the old value'), note)});
 }

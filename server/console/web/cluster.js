@@ -33,7 +33,7 @@ export function open(main) {
     for (let i = 0; info[`node${i}`]; i++) {
       const [addr, ...state] = info[`node${i}`].split(' '), id = ids.find(n => n[1].startsWith(addr + '@'));
       const node = nodes.find(n => `${n.Host}:${n.Port}` === addr), leads = addr === info.leader, self = id?.[2].includes('myself');
-      const behind = informed && node && !leads ? Math.max(0, info.master_repl_offset - node.Match) : null;
+      const behind = informed && node?.Match && !leads ? Math.max(0, info.master_repl_offset - node.Match) : null; // 0: not heard in this term
       const lag = informed && node && !leads ? Math.max(node.Behind, node.Alive ? 0 : node.Lag) / 1e9 : self && !leads ? info.replica_stale_ms / 1e3 : null;
       const eligible = !leads && id && node?.Alive && !node.Learner && info.leader !== 'nobody';
       rows.push(h('tr', {}, h('td', 'key', addr, self && [' ', h('span', 'tag', 'this node')], leads && [' ', h('span', 'tag lead', 'leader')]),
@@ -45,7 +45,7 @@ export function open(main) {
     if (box.querySelector('button:active')) return; // its click would be lost
     const focused = [...box.querySelectorAll('tbody tr')].findIndex(tr => tr.contains(document.activeElement));
     box.replaceChildren(h('p', info.leader === 'nobody' ? 'note bad' : 'note', info.leader === 'nobody' ? `No leader: ${info.leader_because}`
-      : `${info.leader} has been the leader since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
+      : `${informed ? `${info.leader} has been the leader` : `This node has followed ${info.leader}`} since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
     info.commit_waits_for ? note(`Stalled commits wait for ${info.commit_waits_for}.`, true) : '',
     h('section', {}, h('div', 'scroll', h('table', {}, thead(['Node', 'State', 'Entries behind', 'Lag', 'Last contact', ''], i => i > 1),
       h('tbody', {}, rows)))), informed ? '' : h('p', 'soft', 'Only the leader knows how far the other followers are.'));

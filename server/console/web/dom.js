@@ -56,7 +56,7 @@ export async function attempt(where, f) {
 const explain = e => e.unknown ? e.message.replace(/\.?$/, '. A change that was sent may or may not have been made.') : e.message;
 
 // toast tells at the bottom of the page what has been done. It may offer one more action, for as long as it stays. If run throws, the
-// toast shows the error, and the action can be tried again.
+// toast shows the error, and the action can be tried again. An error may bring an element as its rescue.
 export function toast(text, {action, run, seconds = 6, bad = false} = {}) {
   const close = () => { clearTimeout(timer); box.remove(); };
   const failure = h('span', {class: 'below', role: 'alert'});
@@ -66,7 +66,7 @@ export function toast(text, {action, run, seconds = 6, bad = false} = {}) {
       await run();
       close();
     } catch (e) {
-      failure.textContent = `${action} failed. ${explain(e)}`;
+      failure.replaceChildren(`${action} failed. ${explain(e)} `, e.rescue ?? '');
       box.classList.add('bad');
     }
   }

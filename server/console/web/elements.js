@@ -1,10 +1,11 @@
 // Edits and deletions of one element of a key, with their Undo. They guard only that element, so writes to others do not disturb them.
 
+import {toBytes} from './api.js';
 import {h, attempt, ask} from './dom.js';
 import {offer, may} from './offer.js';
 import {bytesInput} from './input.js';
 import {show, cut} from './text.js';
-import {change, Conflict, unchanged, hasType, expireAt, commands, brief, unique} from './change.js';
+import {change, Conflict, unchanged, hasType, expireAt, commands, brief, unique, withDownload} from './change.js';
 
 /** @typedef {import('./change.js').Step} Step */
 /** @typedef {import('./change.js').KeyView} KeyView */
@@ -16,6 +17,7 @@ import {change, Conflict, unchanged, hasType, expireAt, commands, brief, unique}
  * @property {string} what as it follows "the"
  * @property {(string|number)[]} read
  * @property {(text: string) => Step} write
+ * @property {Step[]} [around] guards that tell the place from another one with the same value
  * @property {(reply: string) => string|null} [text] turns a reply of read into what write takes; null if it cannot
  */
 
@@ -37,8 +39,8 @@ export const places = {
   /** @type {(key: string, field: string) => Place} */
   hash: (key, field) => ({name: short(field), what: `field ${short(field)}`, read: ['HGET', key, field],
     write: text => ({run: ['HSETEX', key, 'KEEPTTL', 'FIELDS', 1, field, text]})}),
-  /** @type {(key: string, index: number) => Place} */
-  list: (key, index) => ({name: `Element ${index}`, what: `element ${index}`, read: ['LINDEX', key, index],
+  /** @type {(key: string, index: number, around?: Step[]) => Place} */
+  list: (key, index, around) => ({name: `Element ${index}`, what: `element ${index}`, read: ['LINDEX', key, index], around,
     write: text => ({run: ['LSET', key, index, text]})}),
   /** @type {(key: string, member: string) => Place} */
   zset: (key, member) => ({name: `The score of ${short(member)}`, what: `score of ${short(member)}`, read: ['ZSCORE', key, member],
@@ -47,6 +49,14 @@ export const places = {
 
 /** @param {Place} place @param {string|null} seen @returns {Step} */
 const holds = (place, seen) => unchanged(place.what, place.read, seen, value => brief(place.text?.(String(value)) ?? value));
+
+/**
+ * Returns guards of an element's neighbours, since a push or a pop can move an equal value to its index. An append disturbs the last
+ * element only if it equals the previous one.
+ * @type {(key: string, index: number, at: (index: number) => string|null) => Step[]}
+ */
+export const neighbours = (key, index, at) => [index - 1, index + 1]
+  .filter(i => i >= 0 && (at(i) !== null || at(index - 1) === at(index))).map(i => holds(places.list(key, i), at(i)));
 
 export const removals = {
   /** @type {(key: string, field: string, value: string) => Removal} */
@@ -69,13 +79,13 @@ export const removals = {
   /**
    * Lists remove and insert only by value, so a unique one stands in during the change. The position is that next to the neighbour: the
    * previous element, or for the first one the next, if any.
-   * @type {(key: string, index: number, value: string, neighbour: string|null) => Removal}
+   * @type {(key: string, index: number, value: string, neighbour: string|null, around: Step[]) => Removal}
    */
-  list(key, index, value, neighbour) {
+  list(key, index, value, neighbour, around) {
     const mark = unique(), at = Math.max(index - 1, 0);
     const beside = holds(places.list(key, at), neighbour);
     return {name: `Element ${index}`, value,
-      steps: [holds(places.list(key, index), value), index ? beside : holds(places.list(key, 1), neighbour),
+      steps: [holds(places.list(key, index), value), ...around,
         {run: ['LSET', key, index, mark]}, {run: ['LREM', key, 1, mark]}],
       back: () => index === 0 ? [beside, {run: ['LPUSH', key, value]}] : [beside, {run: ['LSET', key, at, mark]},
         {run: ['LINSERT', key, 'AFTER', mark, value]}, {run: ['LSET', key, at, String(neighbour)]}]};
@@ -88,8 +98,9 @@ export const removals = {
 
 /** Returns an Undo whose conflict shows the value that it keeps. @param {KeyView} view @param {Step[]} steps @param {string} [value] */
 const undo = (view, steps, value) => () => change(view, steps).catch(e => {
-  if (e instanceof Conflict && value !== undefined) e.message += ` Undo would restore ${brief(value)}.`;
-  throw e;
+  if (value === undefined) throw e;
+  if (e instanceof Conflict) e.message += ` Undo would restore ${brief(value)}.`;
+  throw withDownload(e, 'value', async () => toBytes(value));
 });
 
 /** Permissions depend only on the command and the key, so all rows share one answer. @param {Step[]} steps */
@@ -108,11 +119,11 @@ export function editButton(view, cell, place, seen, start = seen) {
     const theirs = h('p'), button = h('button', {class: 'main', onclick: () => attempt(result, save)}, 'Save');
     let before = seen;
     async function save() {
-      const guard = holds(place, before), old = String(text(before));
+      const guard = holds(place, before), old = String(text(before)), {around = []} = place;
       try {
         // The server normalizes scores and JSON, so what Undo must find is read back.
-        const [, , stored] = await change(view, [guard, place.write(input.value()), {run: place.read}]);
-        await view.done(`${place.name} is changed.`, undo(view, [holds(place, stored), place.write(old)], old));
+        const stored = (await change(view, [guard, ...around, place.write(input.value()), {run: place.read}])).at(-1);
+        await view.done(`${place.name} is changed.`, undo(view, [holds(place, stored), ...around, place.write(old)], old));
       } catch (e) {
         if (e instanceof Conflict && e.step === guard && typeof e.found === 'string' && text(e.found) !== null) {
           before = e.found;

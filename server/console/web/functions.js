@@ -1,11 +1,12 @@
 // Functions and scripts: what each costs, its source with the time of each line, and a place to try it.
 
-import {run, command, request, map, Reply} from './api.js';
+import {run, command, map, Reply} from './api.js';
 import {h, attempt} from './dom.js';
 import {offer} from './offer.js';
 import {refreshing} from './refresh.js';
 import {show} from './text.js';
 import {bars} from './chart.js';
+import {isFollower} from './follower.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {source} from './source.js';
@@ -18,17 +19,9 @@ export function open(main, [name]) {
   return name ? one(main, name) : all(main);
 }
 
-// followerNote says whose calls a follower counts. It returns whether this node is one.
-async function followerNote(element) {
-  const {follows, leader} = await request('leader');
-  element.hidden = !follows;
-  element.textContent = `This node is a follower, so these figures lack the calls that the leader runs. To see, profile or record those, use the leader's console${leader && ` (${leader})`}.`;
-  return follows;
-}
-
 function all(main) {
   let total = 1;
-  const declared = declaredErrors(), create = h('a', {href: link('library'), hidden: true}, 'New library'), follower = h('p', {class: 'note', hidden: true});
+  const declared = declaredErrors(), create = h('a', {href: link('library'), hidden: true}, 'New library');
   const list = table({search: 'Filter functions and scripts', sort: '-time', empty: 'No function or script has been called or loaded yet.',
     key: f => f.name, more: create, columns: [
     {name: 'name', title: 'Name', value: f => `${f.title} ${f.name}`, cell: f => [...scriptLink(f.name, f.title), f.profiled && h('span', 'tag warn', 'profiling')]},
@@ -45,10 +38,10 @@ function all(main) {
     {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
   const result = h('div'), log = errorLog(undefined, declared);
-  main.append(h('h1', {}, 'Functions and scripts'), follower, result, list.element, h('h2', 'next', 'Error log'), h('section', {}, log.element));
+  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', 'next', 'Error log'), h('section', {}, log.element));
   async function load() {
     offer(create, ['FUNCTION', 'LOAD']);
-    const [[stats, libraries, callbacks]] = await Promise.all([run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]), followerNote(follower)]);
+    const [[stats, libraries, callbacks]] = await Promise.all([run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]), isFollower()]);
     if (stats instanceof Reply) throw stats;
     const owners = Object.create(null); // a function may be named constructor
     if (Array.isArray(libraries)) for (const l of libraries.map(map)) for (const f of l.functions.map(map)) owners[f.name] = l.library_name;
@@ -115,17 +108,17 @@ function one(main, name) {
     result.replaceChildren();
     await view.refresh();
   })});
-  const edit = h('span', 'soft'), heading = h('h1', {}, show(name)), follower = h('p', {class: 'note', hidden: true});
+  const edit = h('span', 'soft'), heading = h('h1', {}, show(name));
   let measuring = false, started = false, own = false;
   main.append(h('p', 'path', h('a', {href: link('functions')}, 'Functions'), ' / '),
-    heading, follower, result, figures,
+    heading, result, figures,
     h('div', 'pair', h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
     h('div', 'pair', h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
     h('div', 'pair wide', h('section', {}, h('div', 'tools', h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
     const [[stats, text, profile], follows] = await Promise.all([
-      run([['SCRIPT', 'STATS', name, 'REPORT'], ['SCRIPT', 'SHOW', name], profiling('REPORT')]), followerNote(follower)]);
+      run([['SCRIPT', 'STATS', name, 'REPORT'], ['SCRIPT', 'SHOW', name], profiling('REPORT')]), isFollower()]);
     const library = !isScript(name) && /^#!lua\s.*\bname=(\S+)/.exec(text)?.[1];
     if (stats instanceof Reply) throw stats;
     const s = map(stats[1]), changed = !(text instanceof Reply) && text !== code.text();

@@ -1,13 +1,13 @@
 // Delete and Time to live, which concern a whole key.
 
-import {run, Reply, Refused} from './api.js';
+import {run, request, Reply, Refused} from './api.js';
 import {h, ask} from './dom.js';
 import {offer, may} from './offer.js';
 import {show, cut} from './text.js';
 import {bytes, seconds, clock} from './format.js';
 import {dialog} from './add.js';
 import {askWithoutUndo} from './elements.js';
-import {change, Conflict, NotKept, unchanged, hasType, expireAt, commands, unique} from './change.js';
+import {change, Conflict, NotKept, unchanged, hasType, expireAt, commands, unique, withDownload} from './change.js';
 
 /** @typedef {import('./change.js').Step} Step */
 /** @typedef {import('./change.js').KeyView} KeyView */
@@ -64,7 +64,8 @@ async function insist(view, seen, yes, write) {
     if (!(e instanceof Conflict)) throw e;
     await view.reload();
     if (e.step === same) throw e;
-    if (await ask({title: 'The key has changed', content: h('p', 'note bad', e.message), yes})) await write([same]);
+    const content = [h('p', 'note bad', e.message), h('p', {}, 'If you go ahead, further changes of its value are not checked.')];
+    if (await ask({title: 'The key has changed', content, yes})) await write([same]);
   }
 }
 
@@ -79,7 +80,10 @@ function deleteKey(view, seen) {
     }
     const [size] = await run([['MEMORY', 'USAGE', key]], db), id = unique();
     if (size > keptBytes) return `it takes ${bytes(size)}, which is too large to keep`;
-    const undo = () => change(view, [hasType(key, 'none')], {Restore: id, Rebuild: !restores});
+    const undo = () => change(view, [hasType(key, 'none')], {Restore: id, Rebuild: !restores}).catch(e => {
+      throw withDownload(e, 'key.dump', async () => atob(await request('change', {Export: id})),
+        'Load it with redis-cli -c -x RESTORE NAME 0 < key.dump');
+    });
     let text = `${name} is deleted.`;
     try {
       await change(view, guards, {Delete: id});

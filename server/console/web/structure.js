@@ -9,6 +9,7 @@ import {link, where, setParameter} from './route.js';
 import {clock, percent, none} from './format.js';
 import {recognizer, membersOf, batching, identify, refusal, fcall, firstKeys, boardKeys} from './patterns.js';
 import {action, perform, release, releaseKeys, deleteAll, brief, counted} from './actions.js';
+import {ifScore, ifSize} from './guards.js';
 import {deadJobs, deadColumns} from './queues.js';
 import {exact, left, remaining, holdOf, ruleField} from './figures.js';
 
@@ -102,26 +103,15 @@ function sessions(place, s, {total, rows}) {
     {title: 'Expires', number: true, cell: r => clock(r.expires, true)}, {title: 'Actions', cell: revoke}]}};
 }
 
-// No client writes between the two calls. The scores are compared as numbers, since 0.1 has two spellings.
-const guardedCall = `-- @name console_board
-local board = redis.require('leaderboard')
-local score = board.lb_rank(KEYS, {ARGV[1]})[2]
-if tonumber(score or '') ~= tonumber(ARGV[2]) then return {0, score} end
-return {1, board[ARGV[3]](KEYS, {ARGV[1], unpack(ARGV, 4)})}`;
-
-/**
- * ifScore calls a function for a member that still has the score seen. It replies 1 and the function's reply, or 0 and the score.
- * @type {(keys: string[], member: string, seen: string|null, name: string, ...args: string[]) => (string|number)[]}
- */
-const ifScore = (keys, member, seen, name, ...args) => ['EVAL', guardedCall, keys.length, ...keys, member, seen ?? '', name, ...args];
-
 /** @type {(member: string, before: string|null, now: string|null) => string} */
 const changedScore = (member, before, now) => `${brief(member)} ` + (before === null ? `already has the score ${now}.`
   : `${now === null ? 'has left the board' : `now has the score ${now}`}; it had ${before}.`);
 
 /** setScore shows a form until the board has answered. @type {(place: Place, keys: string[], member: string, score: string) => void} */
 function setScore(place, keys, member, score) {
-  const name = bytesInput({label: 'Member', value: member}), points = h('input', {value: score, required: true}), result = h('div');
+  const name = bytesInput({label: 'Member', value: member}), result = h('div');
+  const points = h('input', {value: score, required: true, autofocus: !!score});
+  name.field.readOnly = !!score;
   /** @type {(reply: [number, string, number]) => import('./actions.js').Outcome} */
   const outcome = ([applied, stands, rank]) => rank < 0 ? [false, `${brief(name.value())} is not on the board: its score is below the cap.`]
     : [!!applied, `${applied ? '' : 'Nothing was changed: '}${brief(name.value())} has the score ${stands}.`];
@@ -159,7 +149,8 @@ function board(place, s, state) {
   return {title: 'Board',
     figures: {Members: exact(total), Order: order === 'asc' ? 'lowest first' : 'highest first', Ranks: ranks,
       Ties: ties === 'first' ? 'first come' : 'by name'},
-    tools: [set('Add member …', '', ''), deleteAll(place, s, 'board', keys, 'Its options and all members are deleted.')],
+    tools: [set('Add member …', '', ''),
+      deleteAll(place, s, 'board', ifSize('board', keys, total), `Its options and ${counted(total, 'member')} are deleted.`)],
     list: {total, rows, empty: 'It has no members.', columns: [{title: 'Rank', name: 'rank', number: true},
       {title: 'Member', class: 'value', cell: r => show(r.member)}, {title: 'Score', name: 'score', number: true},
       {title: 'Metadata', class: 'value', cell: r => r.meta === null ? '' : show(r.meta)},
@@ -173,7 +164,8 @@ const makers = {
 
   queue: async (place, s, {waiting, delayed, leased, dead}) => ({title: 'Queue',
     figures: {Waiting: exact(waiting), Delayed: exact(delayed), Leased: exact(leased), Dead: exact(dead)},
-    tools: [deleteAll(place, s, 'queue', firstKeys(s, 6), 'All its jobs are deleted, also those that are running.')],
+    tools: [deleteAll(place, s, 'queue', ifSize('queue', firstKeys(s, 6), waiting + delayed + leased + dead),
+      `Its ${counted(waiting + delayed + leased + dead, 'job')} will be deleted, also those that are running.`)],
     list: {total: dead, rows: await deadJobs(place.call, s, dead, place.page, payloadBytes), columns: deadColumns(place),
       empty: 'It has no dead jobs.'}}),
 
@@ -186,7 +178,7 @@ const makers = {
   cache: (place, s, c) => ({title: 'Cache',
     figures: {Hits: percent(c.share), Fresh: exact(c.hit), Stale: exact(c.stale), Negative: exact(c.negative), Missed: exact(c.miss),
       Waited: exact(c.wait)},
-    tools: [deleteAll(place, s, 'counters', [s.keys.stats], 'They start again at zero, and the entries stay.')]}),
+    tools: [deleteAll(place, s, 'counters', ['UNLINK', s.keys.stats], 'They start again at zero, and the entries stay.')]}),
 
   entry: (place, s, {fresh, version}) => ({title: 'Entry of the cache',
     figures: {'Fresh for': fresh ? left(fresh) : none, Version: String(version)},

@@ -8,7 +8,7 @@ import {may} from './offer.js';
 import {number, clock, bytes, seconds} from './format.js';
 import {decodeMessagePack} from './msgpack.js';
 import {searchable} from './search.js';
-import {places, removals, editButton, deleteButton} from './elements.js';
+import {places, neighbours, removals, editButton, deleteButton} from './elements.js';
 
 const pageBytes = 256 << 10;
 const longest = 64 << 10; // bytes of a string that are shown
@@ -125,7 +125,8 @@ export const values = {
       const first = Math.max(from - 1, 0), list = await one(['LRANGE', key, first, from + count], db); // with a neighbour on each side
       const at = index => list[index - first] ?? null, indexes = Array.from({length: count}, (_, i) => from + i).filter(i => at(i) !== null);
       return {next: at(from + count) === null ? null : from + count, rows: indexes.map(i => h('tr', {}, h('td', 'number', i),
-        editable(view, places.list(key, i), at(i)), deleting(view, result, removals.list(key, i, at(i), at(i ? i - 1 : 1)))))};
+        editable(view, places.list(key, i, neighbours(key, i, at)), at(i)),
+        deleting(view, result, removals.list(key, i, at(i), at(i ? i - 1 : 1), neighbours(key, i, at)))))};
     }});
   },
 
