@@ -88,6 +88,8 @@ func testGroupInMode(t *testing.T, browser context.Context, bin, mode string) {
 	f.click("Make leader …")
 	f.click("Make leader")
 	f.sees(c.Addrs[follower] + " is the leader. The transfer took")
+	f.sees("has been the leader since")
+	f.nodeRow(c.Addrs[victim], `unreachable.*s\t–\t`) // a new leader does not know what a silent node has
 }
 
 // testNodePartition cuts every link between three nodes. They know each other by an address at which a proxy listens.
