@@ -14,9 +14,10 @@ func testPrompt(t *testing.T, browser context.Context, s *site) {
 	p.click("Command")
 	for _, step := range [][2]string{
 		{`set 'a b' "<b>\x41\xff"`, "OK"}, {`get "a b"`, `<b>A\xff`}, {"incrby n 617", "617"}, {kb.ArrowUp, "1234"},
-		{`get "a`, "Unbalanced"}, {`"`, "(nil)"}, {"multi", "cannot send MULTI"}, {"llen n", "WRONGTYPE"},
+		{`get "a`, "Unbalanced"}, {"multi", "cannot send MULTI"}, {"llen n", "WRONGTYPE"},
 		{"select 99", "no such database"}, {"select 2", "db2>"}, {"get n", "nil"},
 	} {
+		p.eval("document.activeElement.select()") // a line that cannot be read stays there
 		p.press(step[0] + kb.Enter)
 		p.sees(step[1])
 	}

@@ -158,7 +158,9 @@ func (p *tab) click(name string) (at []float64) {
 		const name = %q, has = t => t?.trim().startsWith(name);
 		for (const e of ['dialog[open] ', 'main ', ''].flatMap(where => [...document.querySelectorAll(
 			['a', 'button', 'label', 'input', 'textarea', 'select'].map(e => where + e))])) {
-			if (!(has(e.innerText) || has(e.placeholder) || has(e.getAttribute('aria-label'))) || e.disabled || !e.checkVisibility()) continue;
+			if (!(has(e.innerText) || has(e.placeholder) || has(e.getAttribute('aria-label'))) || !e.checkVisibility()) continue;
+			if (e.ariaBusy) return; // it ignores clicks until its last action has ended
+			if (e.disabled) continue;
 			e.scrollIntoView({block: 'center'});
 			const r = e.getClientRects()[0], guard = new AbortController();
 			let hit = false;

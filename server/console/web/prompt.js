@@ -62,7 +62,7 @@ export function open(main) {
   function key(e) {
     if (e.key === 'Enter' && !e.shiftKey && !e.isComposing) {
       attempt(problem, submit);
-    } else if ((e.key === 'ArrowUp' || e.key === 'ArrowDown') && (input.rows === 1 || input.value === lines[at])) {
+    } else if ((e.key === 'ArrowUp' || e.key === 'ArrowDown') && (!input.value.trim().includes('\n') || input.value === lines[at])) {
       at = Math.max(0, Math.min(lines.length, at + (e.key === 'ArrowUp' ? -1 : 1)));
       fill(lines[at] ?? '');
     } else return;
