@@ -185,8 +185,8 @@ patterns: build ## [checks/features] the pattern library on evald and on redis-s
 modules: ## [checks/generate] regenerate scripts/modules/declared by loading the bundled Lua modules
 	$(GO) test -pgo=off -count=1 -run TestDeclarationsAreFresh ./scripting -args -write-declarations
 .PHONY: reference
-reference: ## regenerate docs/reference: commands, functions, parameters and metrics
-	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config ./server/metrics -args -write
+reference: ## regenerate docs/reference: commands, functions, parameters, metrics and options
+	$(GO) test -pgo=off -count=1 -run TestReferencePage ./cli ./scripts ./server ./server/config ./server/metrics -args -write
 patterns-guide config-page: reference
 .PHONY: alerts
 alerts: ## [checks/features] cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
