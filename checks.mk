@@ -36,8 +36,8 @@ packages: ## [checks/publish] build the packages of the clients for npm and pip 
 client-sources: ## [checks/generate] regenerate the typed calls in clients/ts and clients/python
 	$(GO) run -pgo=off . generate ts --out clients/ts/src/functions.ts
 	$(GO) run -pgo=off . generate python --out clients/python/src/evald/functions.py
-install-test: ## [checks/release] install the clients of HEAD outside the checkout, from packages and from a git URL
-	$(GO) test -count=1 -v -pgo=off -run 'TestInstall$$' ./tests/generated -args -install
+install-test: ## [checks/release] install the server and the clients of HEAD outside the checkout, from packages and from a git URL
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run 'TestInstall$$' ./tests/generated -args -install
 deb-test: dist ## [checks/release] install, run, upgrade, remove and purge the Debian package in an empty directory tree; needs root
 	packaging/test-deb.sh
 image-test: dist ## [checks/release] run the image without a daemon, alone, as the three nodes of the Helm chart, and through a rollout; needs root
@@ -274,5 +274,5 @@ arm64: ## [checks/static] the tests of the engine, commands, Lua, kernels and pe
 	GOOS=linux GOARCH=arm64 $(GO) test -pgo=off -vet=off -count=1 -timeout 100m $(if $(SHORT),-short) -exec qemu-aarch64 \
 	  -skip TestFirstUseOfBundledLibraryIsNotCharged ./persistence/... \
 	  ./engine/... ./scripting ./scripting/lua ./scripting/internal/... ./internal/kernel
-vulncheck: ## [checks/release] fail if evald calls code with a known vulnerability; needs access to vuln.go.dev
-	$(GO) run -pgo=off golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...
+vulncheck: ## [checks/release] fail if evald calls code with a known vulnerability; VULNDB=file:///path replaces vuln.go.dev
+	$(GO) run -pgo=off golang.org/x/vuln/cmd/govulncheck@v1.10.0 $(call option,VULNDB,db) ./...

@@ -53,8 +53,6 @@ spec:
         env:
         - {name: NS, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         - {name: EVALD_MAXMEMORY, value: 1gb} # docs/operate/memory.md says how much more the limit must allow
-        # Uncomment unless a pod still runs evald 0.1 (docs/operate/security.md):
-        # - {name: EVALD_CLUSTER_LEGACY_HANDSHAKE, value: "no"}
         - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: evald, key: cluster}}}
         - {name: EVALD_CLUSTER_SECRET_ALTERNATE, valueFrom: {secretKeyRef: {name: evald, key: cluster-alternate, optional: true}}}
         - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: evald, key: password}}}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a release in dist/ for `make dist`. The same commit, Go version and tools give the same bytes. It uploads nothing.
-# PLATFORMS chooses the systems, VERSION overrides the version, and PGO=off makes a quicker build that is not for publishing.
+# PLATFORMS chooses the systems, VERSION overrides the version, and PGO=off makes a quicker build with any Go, not for publishing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -15,7 +15,10 @@ SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 CREATED=$("$tools/jq" -nr "$SOURCE_DATE_EPOCH | todate")
 COMMIT=$(git rev-parse --short=7 HEAD)
 PGO=${PGO:-default.pgo}
-[ "$PGO" = off ] || unset GOFLAGS # a developer's flags would change the binary
+if [ "$PGO" != off ]; then
+  unset GOFLAGS # a developer's flags would change the binary
+  packaging/check-go.sh "$(go env GOVERSION)"
+fi
 
 # A tag v1.2.3 makes the version 1.2.3. Other commits sort by their time: 1.2.3-dev.20270131120000.g5f0c1e2 comes before the tag,
 # 1.2.3+20270301120000.gc0ffee1 after it. The g keeps a commit such as 0123456 valid in a semantic version.

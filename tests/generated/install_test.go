@@ -1,6 +1,6 @@
 package generated
 
-// This file installs the clients outside the checkout, and runs the guides' examples with them.
+// This file installs the server and the clients outside the checkout, and runs the guides' examples with them.
 
 import (
 	"encoding/json"
@@ -87,6 +87,9 @@ func TestInstall(t *testing.T) {
 			dir := t.TempDir()
 			putFile(t, dir+"/package.json", `{"type": "module"}`)
 			command(t, dir, withoutGo, "npm", "install", "--no-audit", "--no-fund", source, "ioredis", "@types/node@24")
+			if fileText(t, dir+"/node_modules/evald/README.md") != fileText(t, repo+"/clients/ts/README.md") {
+				t.Error("the package does not have the client's README")
+			}
 			putFile(t, dir+"/guide.ts", example("ts"))
 			putFile(t, dir+"/readme.ts", blocks(t, "../../clients/ts/README.md", "ts")[0])
 			command(t, dir, nil, repo+"/clients/ts/node_modules/.bin/tsc", "--strict", "--noEmit", "--module", "nodenext",
@@ -95,15 +98,22 @@ func TestInstall(t *testing.T) {
 			check(t, runExample(t, dir, nil, "ts", example("ts")))
 		})
 	}
+	t.Run("npm in the checkout", func(t *testing.T) {
+		command(t, repo, nil, "npm", "run", "readme")
+		command(t, repo, nil, "git", "diff", "--exit-code", "README.md")
+	})
 	const module = "github.com/evald/evald"
+	head := strings.TrimSpace(command(t, repo, nil, "git", "rev-parse", "HEAD"))
+	env := []string{"GOPRIVATE=github.com/evald", "GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url." + url + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module}
+	installed := t.TempDir()
+	command(t, installed, append(env, "GOBIN="+installed), "go", "install", module+"@"+head)
 	for name, args := range map[string][]string{
 		"checkout": {"mod", "edit", "-require", module + "@v0.0.0", "-replace", module + "=" + repo},
-		"git":      {"get", module + "/client@" + strings.TrimSpace(command(t, repo, nil, "git", "rev-parse", "HEAD"))},
+		"git":      {"get", module + "/client@" + head},
 	} {
 		t.Run("go "+name, func(t *testing.T) {
-			dir, addr := t.TempDir(), proctest.Start(t, proctest.Build(t))
-			env := []string{"GOPRIVATE=github.com/evald", "GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
-				"GIT_CONFIG_KEY_0=url." + url + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module}
+			dir, addr := t.TempDir(), proctest.Start(t, installed+"/evald")
 			putFile(t, dir+"/main.go", goMain+strings.ReplaceAll(example("go"), "127.0.0.1:6379", addr)+"}\n")
 			for _, step := range [][]string{{"mod", "init", "app"}, args, {"mod", "tidy"}} {
 				command(t, dir, env, "go", step...)

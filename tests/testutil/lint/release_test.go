@@ -3,6 +3,7 @@ package lint
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -43,5 +44,16 @@ func TestOnlyReleasesCheckTimeZones(t *testing.T) {
 	got := regexp.MustCompile(`(?m)^[\w-]+:[^#\n]* tzdata-check`).FindAllString(string(rules), -1)
 	if want := []string{"release-check: tzdata-check"}; !slices.Equal(got, want) {
 		t.Errorf("got the rules %q, want %q", got, want)
+	}
+}
+
+func TestReleaseRefusesOldGo(t *testing.T) {
+	for version, want := range map[string]bool{
+		"go1.26.12": true, "go1.26.100": true, "go1.26.11": false, "go1.26.2": false, "go1.26rc1": false, "go1.25.20": false, "go1.27.20": false,
+	} {
+		out, err := exec.CommandContext(t.Context(), "../../../packaging/check-go.sh", version).CombinedOutput()
+		if got := err == nil; got != want {
+			t.Errorf("check-go.sh %s passes = %v, want %v: %s", version, got, want, out)
+		}
 	}
 }
