@@ -259,7 +259,8 @@ func (s *Server) loadRDB() error {
 		return fmt.Errorf("cannot load %s: %w", path, err)
 	}
 	s.env.Loading, s.progress.start = true, s.clock.Micros
-	s.progress.expired, err = rdbfile.Load(f, s.ks, func(libraries []string) error {
+	file := rdb.NewFileReader(f)
+	s.progress.expired, err = rdbfile.Load(file, s.ks, func(libraries []string) error {
 		s.ks.Begin(false)
 		defer s.ks.End()
 		return s.scripts.LoadLibraries(libraries)
@@ -272,6 +273,9 @@ func (s *Server) loadRDB() error {
 	}
 	s.env.Loading, s.saving.savedDirty = false, s.ks.Stats().Dirty
 	s.progress.countKeys(s.ks)
+	for _, text := range file.Skipped().Warnings() {
+		s.opts.Log.Warn("Loading the RDB file has left out data", "what", text)
+	}
 	s.opts.Log.Info("Loaded the RDB file", "file", path)
 	return nil
 }

@@ -48,8 +48,8 @@ func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, modules t
 		return err
 	}
 	w := rdb.NewFileWriter(dst)
-	if r.indexes {
-		w.Aux(rdb.AuxIndexes, "1")
+	if len(r.skipped) > 0 {
+		w.Aux(rdb.AuxSkipped, strings.Join(r.skipped, ","))
 	}
 	libraries, err := rdb.DecodeFunctions(r.scripts.DumpLibraries())
 	libraries = slices.DeleteFunc(libraries, func(source []byte) bool { return slices.Contains(modules.Sources, string(source)) })

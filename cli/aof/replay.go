@@ -42,7 +42,7 @@ type replayer struct {
 	scripts    *scripting.Runtime
 	parameters map[string]string // of modules
 	inMulti    bool
-	indexes    bool // the source had search indexes
+	skipped    rdb.Skipped
 }
 
 func newReplayer(ctx context.Context) *replayer {
@@ -98,7 +98,7 @@ func (r *replayer) load(f *rdb.FileReader) error {
 	for {
 		e, err := f.Next()
 		if err == io.EOF {
-			r.indexes = r.indexes || f.HadIndexes()
+			r.skipped = r.skipped.Add(f.Skipped()...)
 			return nil
 		}
 		if err := errors.Join(err, r.selectDB(int64(e.DB))); err != nil {
@@ -156,7 +156,7 @@ func (r *replayer) replay(args [][]byte) error {
 
 // skipIndex leaves out a command on search indexes, unless it may have changed keys.
 func (r *replayer) skipIndex(name string, args [][]byte) error {
-	r.indexes = true
+	r.skipped = r.skipped.Add(rdb.IndexType)
 	last := strings.ToUpper(string(args[len(args)-1]))
 	deletes := strings.Contains(name, "dropindex") && len(args) > 2 && last == "DD" ||
 		(name == "ft.drop" || name == "ft._dropifx") && !strings.HasSuffix(last, "KEEPDOCS")

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting"
 )
@@ -46,6 +47,7 @@ func (m *Migration) omissions(linked, jobs bool) (_ []omission, err error) {
 	}
 	v.settings()
 	v.indexes()
+	v.moduleData()
 	err = cmp.Or(v.modules(), v.users(), v.code())
 	if err == nil && jobs {
 		err = v.callbacks()
@@ -81,6 +83,14 @@ func (v *inventory) indexes() {
 	slices.Sort(missing)
 	v.add(len(missing) > 0, false,
 		"search indexes are not copied, nor are aliases and dictionaries: create them again with FT.CREATE after the cutover: %q", missing)
+}
+
+// moduleData names what C modules keep outside keys. Only a full sync reveals it.
+func (v *inventory) moduleData() {
+	types := rdb.Skipped(strings.Split(v.to.info["link_skipped_types"], ","))
+	for _, text := range slices.DeleteFunc(types, func(name string) bool { return name == "" || name == rdb.IndexType }).Warnings() {
+		v.add(v.linked, false, "%s", text)
+	}
 }
 
 func (v *inventory) users() error {

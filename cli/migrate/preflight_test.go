@@ -111,6 +111,7 @@ var preflightCases = []struct {
 	{"small backlog", func(l *lab) { l.from.config["repl-backlog-size"] = "1048576" }, warning, "repl-backlog-size"},
 	{"other eviction policy", func(l *lab) { l.from.config["maxmemory-policy"] = "allkeys-lru" }, warning, "maxmemory-policy"},
 	{"search index", func(l *lab) { l.from.replies["FT._LIST"] = array("idx") }, warning, "FT.CREATE"},
+	{"module data outside keys", func(l *lab) { l.linked(); l.to.info["link_skipped_types"] = "ft_index0,rankboard" }, warning, "rankboard"},
 	{"PSYNC is forbidden", func(l *lab) { l.from.refusals["PSYNC"] = "-NOPERM no" }, problem, "forbids PSYNC"},
 	{"PSYNC is forbidden, link is up", func(l *lab) { l.from.refusals["PSYNC"] = "-NOPERM no"; l.linked() }, silent, ""},
 	{"no FAILOVER", func(l *lab) { l.from.refusals["FAILOVER"] = "-ERR unknown command" }, risk, "forbids FAILOVER"},

@@ -23,7 +23,7 @@ type rdbFile struct {
 	format   RDBFormat
 	progress func(step string, done, total int)
 
-	indexes bool // see hadIndexes
+	warnings []string // about what the reader has left out
 }
 
 // each calls visit for every entry, from the start of the file. If the file is corrupt or incomplete, it returns an
@@ -42,7 +42,7 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 	for n := 0; ctx.Err() == nil; n++ {
 		e, err := r.Next()
 		if err == io.EOF {
-			f.indexes = hadIndexes(r)
+			f.warnings = warningsOf(r)
 			return nil
 		}
 		if err != nil {
@@ -131,8 +131,8 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	if err := cmp.Or(err, unreachable); err != nil {
 		return fail(err)
 	}
-	if f.indexes {
-		fmt.Fprintln(o.Err, indexesNotCopied)
+	for _, text := range f.warnings {
+		fmt.Fprintln(o.Err, "warning:", text)
 	}
 	if o.CheckOnly {
 		_, err = fmt.Fprintf(o.Out, "%s is intact: %d keys, %d function libraries%s\n", path, keys, libraries, k.summary())

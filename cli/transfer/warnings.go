@@ -11,22 +11,23 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 )
-
-const indexesNotCopied = "warning: search indexes are not copied: create them again with FT.CREATE"
 
 // warnOfIndexes names a server's indexes. One without search refuses the command.
 func warnOfIndexes(w io.Writer, src *dataset) {
 	if list, err := src.shards[0].c.Do("FT._LIST"); err == nil && len(list.Array()) > 0 {
-		fmt.Fprintf(w, "%s: %q\n", indexesNotCopied, list.Array())
+		fmt.Fprintf(w, "warning: %s: %q\n", rdb.Skipped{rdb.IndexType}.Warnings()[0], list.Array())
 	}
 }
 
-// hadIndexes reports whether a file that has been read to its end had indexes.
-func hadIndexes(r RDBReader) bool {
-	file, ok := r.(interface{ HadIndexes() bool })
-	return ok && file.HadIndexes()
+// warningsOf names what was left out of a file that has been read to its end.
+func warningsOf(r RDBReader) []string {
+	if file, ok := r.(interface{ Skipped() rdb.Skipped }); ok {
+		return file.Skipped().Warnings()
+	}
+	return nil
 }
 
 // warnOfUnexportedJobs names what an RDB file cannot hold.

@@ -61,6 +61,7 @@ type FileReader struct {
 	templates map[uint64]template
 
 	aux     map[string]string
+	skipped Skipped
 	src     io.Reader
 	buf     []byte // unread is buf[pos:]
 	pos     int
@@ -87,12 +88,6 @@ func (f *FileReader) Dialect() Dialect { return dialectOf(f.version) }
 
 // Aux returns a short auxiliary field that Next has passed, such as repl-stream-db, or "".
 func (f *FileReader) Aux(name string) string { return f.aux[name] }
-
-// AuxIndexes is an auxiliary field that says that the source had search indexes.
-const AuxIndexes = "evald-had-indexes"
-
-// HadIndexes reports whether Next has passed that field, or skipped the data of RediSearch or valkey-search.
-func (f *FileReader) HadIndexes() bool { return f.aux[AuxIndexes] != "" }
 
 func (f *FileReader) readAux() {
 	const maxFields, maxBytes = 64, 256
@@ -135,9 +130,8 @@ func (f *FileReader) Next() (Entry, error) {
 		case opFreq:
 			e.Freq = int(f.byte())
 		case opModuleAux:
-			if name, _ := moduleType(f.length()); name == "ft_index0" || name == "Vk-Search" {
-				f.aux[AuxIndexes] = "1"
-			}
+			name, _ := moduleType(f.length())
+			f.skipped = f.skipped.Add(name)
 			f.skipLengths(2) // when the module loads the data
 			f.moduleFields(false)
 		case opKeyMeta:

@@ -130,7 +130,7 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 		}
 		return nil
 	})
-	s.stats.SyncIndexes.Store(r.HadIndexes())
+	s.stats.SyncSkipped.Store(r.Skipped())
 	// A primary that is itself a replica passes its stream on without a SELECT.
 	if db, _ := strconv.Atoi(r.Aux("repl-stream-db")); db > 0 {
 		at.DB = db

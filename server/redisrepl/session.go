@@ -47,7 +47,7 @@ type Stats struct {
 	LastReceive atomic.Int64 // unix ms
 	SyncBytes   atomic.Int64 // of the latest full sync's RDB file
 	SyncKeys    atomic.Int64 // in that file
-	SyncIndexes atomic.Bool  // that file had search indexes
+	SyncSkipped atomic.Value // the rdb.Skipped of that file
 	LoadedKeys  atomic.Int64
 }
 

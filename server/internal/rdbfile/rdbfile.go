@@ -45,9 +45,8 @@ const pollEvery = 1024
 // Load reads a file into ks, an empty keyspace without a store. It calls poll
 // between units so that the caller can answer clients. After an error ks is incomplete and must not be served.
 // It returns how many keys it has left out because they had expired.
-func Load(r io.Reader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) (expired int, _ error) {
+func Load(file *rdb.FileReader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) (expired int, _ error) {
 	var libraries []string
-	file := rdb.NewFileReader(r)
 	for n := 1; ; n++ {
 		e, err := file.Next()
 		if len(libraries) > 0 && (err == io.EOF || err == nil && !e.Function) { // keys may need their RDB callbacks

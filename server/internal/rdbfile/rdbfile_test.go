@@ -68,7 +68,7 @@ func TestRoundTrip(t *testing.T) {
 			must(err)
 			loaded := enginetest.New(seed)
 			loaded.BeginTurn(ks.NowMicros())
-			_, err = Load(bytes.NewReader(file), loaded, nil, func() error { return nil })
+			_, err = Load(rdb.NewFileReader(bytes.NewReader(file)), loaded, nil, func() error { return nil })
 			must(err)
 			if got, want := contents(loaded), contents(ks); !maps.Equal(got, want) {
 				t.Errorf("seed %d, writer %d: the %d loaded keys differ from the %d saved", seed, i, len(got), len(want))

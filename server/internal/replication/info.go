@@ -159,6 +159,7 @@ func (u *upstream) info(b *strings.Builder) {
 		"link_carries_jobs", info.Flag(u.streaming && u.session.Records()))
 	if u.KS.Linked() || reason != "" {
 		info.Fields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
-			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(), "link_error", reason)
+			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(),
+			"link_skipped_types", strings.Join(u.skipped(), ","), "link_error", reason)
 	}
 }

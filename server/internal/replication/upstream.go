@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/redisrepl"
@@ -225,14 +226,20 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		u.Log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
 			"bytes", u.stats.SyncBytes.Load())
 	case b.Step == redisrepl.EndLoad:
-		if u.stats.SyncIndexes.Load() {
-			u.Log.Warn("The full sync did not copy search indexes: create them again with FT.CREATE after the promotion")
+		for _, text := range u.skipped().Warnings() {
+			u.Log.Warn("The full sync has left out data", "what", text)
 		}
 		u.linkUp("full", &u.fullSyncs)
 	case b.Step == redisrepl.Resume:
 		u.linkUp("partial", &u.partialSyncs)
 	}
 	return err
+}
+
+// skipped is what the last full sync of this process has left out.
+func (u *upstream) skipped() rdb.Skipped {
+	types, _ := u.stats.SyncSkipped.Load().(rdb.Skipped)
+	return types
 }
 
 // offset is the committed position. INFO and ROLE wait for no commit, and a cutover relies on what they show.
