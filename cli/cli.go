@@ -20,6 +20,7 @@ import (
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/lua"
 )
 
 // App is the environment of one invocation.
@@ -168,8 +169,11 @@ func (a *App) versionCommand() *cli.Command {
 }
 
 func (a *App) printVersion() error {
-	_, err := fmt.Fprintf(a.Out, "evald %s %s %s/%s commit %s\n",
-		version.Number, runtime.Version(), runtime.GOOS, runtime.GOARCH, version.Commit())
+	text := fmt.Sprintf("evald %s %s %s/%s commit %s\n", version.Number, runtime.Version(), runtime.GOOS, runtime.GOARCH, version.Commit())
+	if why := lua.CompilerObstacle(); why != "" {
+		text += "Lua loops are interpreted instead of compiled: " + why + "\n"
+	}
+	_, err := io.WriteString(a.Out, text)
 	return err
 }
 

@@ -143,7 +143,14 @@ func (s *Server) applyScriptLimits() error {
 
 func (s *Server) applyLuaCompile() error {
 	modes := map[string]lua.Compile{"no": lua.CompileNothing, "libraries": lua.CompileLibraries, "all": lua.CompileEverything}
-	s.scripts.SetCompile(modes[s.config.LuaCompile])
+	mode := modes[s.config.LuaCompile]
+	s.scripts.SetCompile(mode)
+	if mode == lua.CompileNothing {
+		return nil
+	}
+	if why := lua.CompilerObstacle(); why != "" {
+		s.opts.Log.Warn("Lua loops are interpreted instead of compiled, so modules run slower", "reason", why)
+	}
 	return nil
 }
 

@@ -76,6 +76,17 @@ func (s *State) SetCompile(what Compile) {
 	}
 }
 
+// CompilerObstacle says what keeps this process from compiling loops although its platform has a compiler, or returns "".
+func CompilerObstacle() string {
+	switch jit.Unavailable() {
+	case "untested_go_version":
+		return "the compiler is not tested with the Go release that built this binary"
+	case "executable_memory_denied":
+		return "the system denies executable memory"
+	}
+	return ""
+}
+
 // CompilerInfo describes the loop compiler of a State.
 type CompilerInfo struct {
 	// Status is active, off, memory_full, unsupported_platform, untested_go_version or executable_memory_denied.

@@ -24,4 +24,9 @@ func TestCompilerWithoutExecutableMemory(t *testing.T) {
 		CONFIG SET lua-compile all => OK
 		COUNT.TO k 5000 => 5000
 		INFO => ...lua_compile_status:executable_memory_denied...lua_compile_traces:0...lua_compile_failures:0...`)
+
+	const reason = "the system denies executable memory"
+	bin := proctest.Build(t)
+	proctest.Tool(t, bin, "Lua loops are interpreted instead of compiled: "+reason, "version")
+	proctest.StartNode(t, bin).AwaitLog(t, reason)
 }

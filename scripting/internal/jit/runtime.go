@@ -10,5 +10,5 @@ import (
 // that runtime preempts goroutines and switches its write barrier: see invariant 4. Patch releases do not change either.
 func isTested(name string) bool {
 	name, _, _ = strings.Cut(name, " ") // experiments may follow
-	return slices.Contains([]string{"go1.26"}, goversion.Lang(name))
+	return slices.Contains([]string{"go1.26", "go1.27"}, goversion.Lang(name))
 }
