@@ -170,7 +170,7 @@ valkey-json: ## [checks/peers] payloads and replication against valkey-json in V
 	$(GO) test -pgo=off -count=1 -v -run ValkeyJSON ./tests/documents \
 	  -args -valkey "$(CURDIR)/.peers/valkey91/bin/valkey-server" -module $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: search-conformance
-search-conformance: ## [checks/features] the replies of Redis Stack that valkey-search has recorded: CHECKOUT=its directory; needs python3
+search-conformance: ## [checks/features] the replies of Redis Stack that valkey-search has recorded: CHECKOUT=its directory at a5233dfd9; needs python3
 	$(GO) test -count=1 -v -run Conformance ./engine/datatype/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
 .PHONY: search-model
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
