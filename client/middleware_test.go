@@ -85,9 +85,6 @@ func TestLimitHTTPWarnsAboutSharedKeys(t *testing.T) {
 
 // A waiter that polls once an hour gets the lock only through the prefixed channel.
 func TestPrefixWakesWaiters(t *testing.T) {
-	if *shards != "" {
-		t.Skip("not applicable: PUBSUB SHARDNUMSUB asks only one node")
-	}
 	c, n := dial(t, Options{Prefix: "shop"}), name()
 	m := NewMutex(c, n, LockOptions{TTL: time.Hour, MinWait: time.Hour})
 	held, err := m.TryLock(t.Context())
@@ -97,7 +94,7 @@ func TestPrefixWakesWaiters(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- m.Do(t.Context(), func(context.Context, *Lock) error { return nil }) }()
 	channel := "shop:lock:{" + n + "}:free"
-	testwait.For(t, "a subscriber", func() bool { return c.rdb.PubSubShardNumSub(t.Context(), channel).Val()[channel] == 1 })
+	testwait.For(t, "a subscriber", func() bool { return countSubscribers(t, c, channel) == 1 })
 	if err := errors.Join(held.Release(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}

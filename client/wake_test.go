@@ -4,8 +4,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/evald/evald/tests/testutil/testwait"
 )
+
+// countSubscribers asks the node that has the channel. A cluster client would send PUBSUB to any node.
+func countSubscribers(t *testing.T, c *Client, channel string) int64 {
+	var node redis.Cmdable = c.rdb
+	if cluster, ok := c.rdb.(*redis.ClusterClient); ok {
+		owner, err := cluster.MasterForKey(t.Context(), channel)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node = owner
+	}
+	return node.PubSubShardNumSub(t.Context(), channel).Val()[channel]
+}
 
 // A release wakes only the waiter whose turn has come, and the waiters share one connection, which ends with the last.
 func TestReleaseWakesNextWaiter(t *testing.T) {
@@ -24,7 +39,7 @@ func TestReleaseWakesNextWaiter(t *testing.T) {
 		}
 	}
 	channel := s.keys[5]
-	subscribers := func() int64 { return c.rdb.PubSubShardNumSub(ctx, c.Key(channel)).Val()[c.Key(channel)] }
+	subscribers := func() int64 { return countSubscribers(t, c, c.Key(channel)) }
 	next, later := c.newListener(channel, "w11"), c.newListener(channel, "w1")
 	for _, id := range []string{"w11", "w1"} {
 		s.try(ctx, 1, id, time.Hour)

@@ -21,14 +21,15 @@ func TestBesideRelease(t *testing.T) {
 		t.Skip("needs git history: make upgrade")
 	}
 	dir, python := t.TempDir(), pythons(t, "redis, flask, fastapi, httpx")[0]
-	command(t, "../..", nil, "git", "archive", "-o", dir+"/old.tar", *release, "clients/python")
+	command(t, "../..", nil, "git", "archive", "-o", dir+"/old.tar", *release, "clients/python", "tests/generated/runner")
 	command(t, dir, nil, "tar", "xf", "old.tar")
+	runner := filepath.Join(dir, "tests/generated/runner/main.py") // today's imports names that the release lacks
 	dir = filepath.Join(dir, "clients/python")
 	command(t, dir, nil, python, "-c", "import hatch_build; hatch_build.write_synchronous()")
 	addr := proctest.Start(t, proctest.Build(t), "--set", "enable-debug-command=yes")
 	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
 	defer rdb.Close()
-	released := processRunner(t, python, "-B", "runner/main.py", dir, addr, "python")
+	released := processRunner(t, python, "-B", runner, dir, addr, "python")
 	old := func(t *testing.T, r request) []byte {
 		r.Args = bytes.ReplaceAll(r.Args, []byte(`"`+client.Unnamed+`"`), []byte("null"))
 		return released(t, r)

@@ -318,7 +318,7 @@ func (t topoTest) service() {
 	conf := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nunixsocket s\ndaemonize yes\npidfile pid\nlogfile out\naclfile acl\n",
 		s.Addr(0, 0)[10:], s.Dir(0))
 	t.must(os.WriteFile(file("conf"), []byte(conf), 0o600))
-	t.must(os.WriteFile(file("acl"), nil, 0o600))
+	t.must(os.WriteFile(file("acl"), []byte("user app on nopass +get ~*\n"), 0o600))
 	proctest.Tool(t, t.bin, "", "serve", "--shards", "2", "--config", file("conf"))
 	pid, err := strconv.Atoi(strings.TrimSpace(read("pid")))
 	t.must(err)
@@ -327,7 +327,8 @@ func (t topoTest) service() {
 	t.soon(s.Addr(0, 0), "GET foo => adopted")
 	t.soon(s.Addr(1, 0), "CONFIG GET unixsocket => s.1", "CONFIG REWRITE => OK", "ACL SAVE => OK")
 	if !strings.HasPrefix(read("conf"), conf) || strings.Contains(read("conf"), "sentinel") ||
-		!strings.Contains(read("out"), "shard=1") || !strings.Contains(read("acl"), "user default") {
+		!strings.Contains(read("out"), "shard=1") || !strings.Contains(read("acl"), "-@all +get") ||
+		strings.Contains(read("acl"), "user default") { // it is replicated, and so belongs in no node's file
 		t.Error(read("conf"), read("out"), read("acl"))
 	}
 }
