@@ -37,6 +37,8 @@ func passwordEdited(dir, password string, seeds bool) (time.Time, error) {
 	case hasRecord || seeds:
 		record.Edited = time.Now().UnixMicro()
 	}
-	err = files.Replace(path, func(f *os.File) error { return json.NewEncoder(f).Encode(record) })
+	if err = os.MkdirAll(dir, files.PrivateDir); err == nil { // a new node has no directory yet
+		err = files.Replace(path, func(f *os.File) error { return json.NewEncoder(f).Encode(record) })
+	}
 	return time.UnixMicro(record.Edited), err
 }

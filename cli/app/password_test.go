@@ -3,7 +3,7 @@ package app
 import "testing"
 
 func TestPasswordEdited(t *testing.T) {
-	dir, last := t.TempDir(), int64(0)
+	dir, last := t.TempDir()+"/new", int64(0)
 	for i, start := range []struct {
 		password string
 		isEdit   bool
