@@ -51,6 +51,10 @@ func TestExactValues(t *testing.T) {
 -- @arg name (string)
 local function mark(keys, args) return redis.call('SET', keys[1], args[1]) end
 redis.register_function('mark', mark)`)
+	// The form must build its keys also while the rest of the view is still loading.
+	p.eval(`(send => {
+		window.fetch = (path, options) => options?.body?.includes('"ERRORS"') ? new Promise(() => {}) : send(path, options);
+	})(fetch)`)
 	p.open(s.url + "#/functions/mark")
 	p.sees("Marks a name", "Prefix")
 	p.click("name")

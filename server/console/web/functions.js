@@ -100,7 +100,8 @@ const profileIdle = 90;
 function one(main, name) {
   const waits = h('div', 'scroll');
   const result = h('div'), figures = h('div', 'figures'), histogram = h('div'), errors = errorLog(name, declaredErrors()), calls = h('div');
-  const code = source(), trial = tryIt(name, () => code.text());
+  let served = ''; // the form can be used before the source is shown
+  const code = source(), trial = tryIt(name, () => served);
   const profiling = (...how) => ['SCRIPT', 'PROFILE', name, ...how];
   const measure = h('button', {hidden: true, onclick: () => attempt(result, async () => {
     started = !measuring;
@@ -122,6 +123,7 @@ function one(main, name) {
     const library = !isScript(name) && /^#!lua\s.*\bname=(\S+)/.exec(text)?.[1];
     if (stats instanceof Reply) throw stats;
     const s = map(stats[1]), changed = !(text instanceof Reply) && text !== code.text();
+    if (changed) served = text;
     if (isScript(name)) heading.textContent = `${show(s.name)} (${name.slice(0, 8)})`;
     // Both come before the source is shown, so that the page does not move afterwards. A very long source gets no hints.
     if (changed) await header(name, text).then(trial.describe, () => {});
