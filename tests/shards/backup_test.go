@@ -42,6 +42,7 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 			r.Start(t, i)
 		}
 		r.AwaitWhole(t)
+		r.AwaitSpread(t) // a backup fails if a leader changes
 		first, last := r.DialLeader(t, 0), r.DialLeader(t, 1)
 		b, a := first.Int("GET b"), last.Int("GET a")
 		if ahead := b - a; a == 0 || ahead < 0 || ahead > 1 {

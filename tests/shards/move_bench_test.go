@@ -89,7 +89,7 @@ func measureMove(t *testing.T) {
 
 // measureFreeze moves 256 slots 100 times while four clients write to one of them.
 func measureFreeze(p movePair) {
-	p.awaitPreferredLeader()
+	p.AwaitSpread(p.t)
 	p.fill(p.LeaderAddr(p.t, 0), measure.Scaled(50_000), 0, 8191)
 	var stop, killing atomic.Bool
 	var slowest atomic.Int64
@@ -161,11 +161,4 @@ func (p movePair) rate(line string, addrs ...string) float64 {
 	}
 	clients.Wait()
 	return float64(calls.Load()) / time.Since(start).Seconds()
-}
-
-// awaitPreferredLeader waits for the transfer of leadership that follows a start.
-func (p movePair) awaitPreferredLeader() {
-	proctest.Await(p.t, "the preferred leaders", func() bool {
-		return p.LeaderAddr(p.t, 0) == p.Addr(0, 0) && p.LeaderAddr(p.t, 1) == p.Addr(1, 1%len(p.Addrs))
-	})
 }

@@ -149,6 +149,14 @@ func (s *Shards) AwaitWhole(tb testing.TB) {
 	}
 }
 
+// AwaitSpread waits for the transfers of leadership that follow a start, and spread the leaders over the machines.
+func (s *Shards) AwaitSpread(tb testing.TB) {
+	tb.Helper()
+	for index := range s.Count {
+		Await(tb, "the preferred leader", func() bool { return s.LeaderAddr(tb, index) == s.Addr(index, index%len(s.Addrs)) })
+	}
+}
+
 func (s *Shards) whole(addr string) error {
 	if info, err := Do(addr, "CLUSTER", "INFO"); !strings.Contains(info, "cluster_state:ok") {
 		return fmt.Errorf("%s: %s %v", addr, info, err)
