@@ -495,7 +495,9 @@ func (ks *Keyspace) OnUndo(undo func()) { ks.record(touch{kind: touchShape, undo
 // TouchRow records a change of a named row, which is not a key but a function library, a script or an ACL
 // user. EncodeTurn asks the RowSource of its prefix for the value. undo restores the previous state. If
 // undo is nil, the change stands when the unit is undone, and is stored all the same.
+// Otherwise the unit is no longer preempted: no write set covers named rows, so other units would see and commit the change.
 func (ks *Keyspace) TouchRow(name []byte, undo func()) {
+	ks.unit.alone = ks.unit.alone || undo != nil
 	ks.record(touch{kind: touchNamed, name: ks.save(name), undo: undo})
 	ks.announceRow(name)
 	if ks.OnTouchRow != nil {

@@ -113,6 +113,7 @@ func TestAbortedExecWaits(t *testing.T) {
 }
 
 // TestUndoneSettingsHoldNothing: a library whose transaction was undone is never committed, so nobody may wait for it.
+// The script runs long enough to be preempted.
 func TestUndoneSettingsHoldNothing(t *testing.T) {
 	m := newMemoryStore()
 	s := startStored(t, m)
@@ -120,7 +121,7 @@ func TestUndoneSettingsHoldNothing(t *testing.T) {
 	w.do("CONFIG SET multi-rollback yes")
 	w.do("MULTI")
 	w.do("FUNCTION LOAD \"#!lua name=lib\nredis.register_function('f', function() return 1 end)\"")
-	w.do("EVAL 'return redis.error_reply(\"no\")' 0")
+	w.do("EVAL 'local began = os.clock() while os.clock() - began < 0.2 do end return redis.error_reply(\"no\")' 0")
 	if got := w.do("EXEC"); !strings.HasPrefix(got, "-EXECABORT") {
 		t.Fatal(got)
 	}
