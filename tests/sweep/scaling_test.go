@@ -248,7 +248,10 @@ func (x *run) test(t *testing.T, r row, n int, needs growth) {
 		if x.surroundings == nil {
 			x.usage(t, r, max(n/10, 1), 1)
 		} else {
-			x.usage(t, r, 10*n, 1)
+			// A case that is called once has no rounds, and any of its first calls may build a Lua state or compile a loop.
+			for range 2 {
+				large = large.least(x.usage(t, r, 10*n, 1))
+			}
 		}
 		large = large.least(x.usage(t, r, 10*n, 3)) // the setup may have left work for one of the first calls
 	}
