@@ -9,7 +9,7 @@ STAMP = -X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)
 # optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain. With -trimpath, all
 # checkouts on a machine share Go's build cache.
 QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
-run test test-slow slow-packages stress mutations lint race race-report cross: export GOFLAGS := $(QUICK_FLAGS)
+run test test-slow slow-packages stress mutations scaling lint race race-report cross: export GOFLAGS := $(QUICK_FLAGS)
 .PHONY: help checks benchmarks run build test test-all test-slow slow-packages stress peers node-packages
 .PHONY: race race-report lint lint-scripts cross fuzz-smoke bench lua-bench ci
 

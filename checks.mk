@@ -65,8 +65,8 @@ monkey: ## [checks/robustness] clients with random permissions send random comma
 monkey-race: ## [checks/robustness] the same for 10 minutes against a server with the race detector
 	CGO_ENABLED=1 $(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 10 -seed $(seed) -race
 .PHONY: mutations models scaling
-scaling: ## [checks/robustness] the scaling sweep with every case on every route
-	$(GO) test -count=1 -v -timeout 120m -run TestScaling ./tests/sweep -args -every-route
+scaling: ## [checks/robustness] the scaling sweep with every case on every route; RUN=bytes/disk selects a dimension and a route
+	$(GO) test -count=1 -vet=off -timeout 120m -run 'TestScaling/$(RUN)' ./tests/sweep -args -every-route
 mutations: ## [checks/robustness] plant bugs in the code behind the guarantees: a test must notice each one
 	$(GO) test -count=1 -v -timeout 0 ./tests/mutations -args -mutate
 models: ## [checks/robustness] random bulk changes, commands on followers, function owners and payloads: SEEDS=100

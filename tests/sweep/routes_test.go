@@ -28,7 +28,7 @@ type route struct {
 	nodes   int // that store their data; 0: one server in memory
 	connect func(t *testing.T, d *deployment) sender
 	carries func(s *command.Spec) bool // nil: every command
-	usual   func(r row) bool           // the cases that CI runs, besides those that name the route; nil: none
+	usual   func(r row) bool           // the cases that the full run has, besides those that name the route; nil: none
 }
 
 func routes() []route {
