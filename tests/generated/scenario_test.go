@@ -248,6 +248,9 @@ func (p *play) step(line string) {
 			break
 		}
 	}
+	if p.kinds["app"] == "connect" {
+		p.t.Logf("the client's warnings: %s", p.call(request{Op: "warnings", Self: "app"}))
+	}
 	p.t.Fatalf("%s\ngot %s", line, wrong)
 }
 

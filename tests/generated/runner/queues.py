@@ -1,8 +1,10 @@
 import asyncio
 import time
+from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
+import redis
 from shared import ASYNCIO, done
 
 from evald import DeadError, Job, LostError
@@ -75,19 +77,24 @@ def worker(app: Any, name: str, checkInterval: int = 3_600_000, maxBackoff: int 
             if job.payload == "hold":
                 raise
 
+    async def finished() -> Any:
+        # While the clock is stopped, the worker's XREAD times out. RedisCluster then closes connections that are in use.
+        with suppress(redis.ConnectionError, AttributeError):
+            return await client.exists("finish")
+
     async def in_task(job: Job, _: Any) -> None:
         try:
             # Without the shields, redis-py can swallow a cancellation.
             await asyncio.shield(record(job))
             if job.id == "bin":
                 await client.rpush("hex", hex_of(job))
-            while job.payload in WAITING and not await asyncio.shield(client.exists("finish")):
+            while job.payload in WAITING and not await asyncio.shield(finished()):
                 await asyncio.sleep(0.005)
         except asyncio.CancelledError:
             await client.rpush("told", job.id)
             if job.payload == "hold":
                 raise
-            while job.payload == "deaf" and not await client.exists("finish"):
+            while job.payload == "deaf" and not await finished():
                 await asyncio.sleep(0.005)
         fail(job)
 
