@@ -78,7 +78,7 @@ def worker(app: Any, name: str, checkInterval: int = 3_600_000, maxBackoff: int 
                 raise
 
     async def finished() -> Any:
-        # While the clock is stopped, the worker's XREAD times out. RedisCluster then closes connections that are in use.
+        # While the clock is stopped, the worker's XREAD times out. RedisCluster then closes busy connections, too.
         with suppress(redis.ConnectionError, AttributeError):
             return await client.exists("finish")
 
