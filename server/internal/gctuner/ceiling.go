@@ -66,16 +66,14 @@ func (c *ceiling) measure(root fs.FS, mapped int64) {
 	c.credit = (c.bytes - mapped) / 8
 }
 
-// tick runs between scripts. It notes the size of the process if none has grown it of late, and frees what a stopped one
-// has left.
-func (c *ceiling) tick(mapped int64) {
-	if c.reached {
-		c.reached = false
-		go debug.FreeOSMemory()
-	}
+// tick runs between scripts. It notes the size of the process if none has grown it of late, and reports whether a stopped one
+// has left memory to free.
+func (c *ceiling) tick(mapped int64) (reached bool) {
+	reached, c.reached = c.reached, false
 	if mapped < c.idle || time.Since(c.measured) > idleAfter {
 		c.idle = mapped
 	}
+	return reached
 }
 
 // numbers reads a file whose lines begin with a name and a number.

@@ -42,6 +42,7 @@ type Tuner struct {
 	grown     int64 // by how much the script has exceeded base
 	ceiling   ceiling
 	trimmer   trimmer
+	freed     chan struct{} // nil, or closed at the end of what free has started
 }
 
 // Indexes of Tuner.samples.
@@ -119,30 +120,37 @@ func (g *Tuner) relax() {
 
 // Tick must be called ten times a second. calls is the number of commands so far.
 func (g *Tuner) Tick(calls uint64, maxMemory int) {
+	if g.freeing() {
+		return
+	}
 	if g.confined > 0 {
 		g.relax()
 	}
-	g.ceiling.tick(g.mapped())
+	if g.ceiling.tick(g.mapped()) {
+		g.free(debug.FreeOSMemory)
+	}
 	if g.off {
 		return
 	}
 	if calls != g.calls {
 		g.calls, g.idle = calls, 0
 	} else if g.idle++; g.idle == idleRounds {
-		go freeMemory()
+		g.free(freeMemory)
 	}
 	c := g.observe(maxMemory)
 	allocated := g.sample(allocatedBytes)
 	c.demand = max(garbageTicks*(allocated-g.allocated), g.demand-g.demand/32)
 	g.headroom = c.serving()
 	g.demand, g.allocated = min(c.demand, g.headroom), allocated
-	g.pace(c, g.headroom)
-	g.release(c, g.headroom)
+	if !g.freeing() {
+		g.pace(c, g.headroom)
+		g.release(c, g.headroom)
+	}
 }
 
 // Loading replaces Tick while the keyspace is loaded, and must be called after every few MB.
 func (g *Tuner) Loading(maxMemory int) {
-	if g.off {
+	if g.off || g.freeing() {
 		return
 	}
 	c := g.observe(maxMemory)
@@ -158,7 +166,7 @@ func (g *Tuner) observe(maxMemory int) conditions {
 		container: g.container, clustered: g.Clustered}
 }
 
-// pace sets GOGC. That stops the world, so it ignores small changes.
+// pace sets GOGC. It ignores small changes.
 func (g *Tuner) pace(c conditions, room int64) {
 	want := c.percent(room)
 	if diff := want - g.percent; diff > g.percent/8 || diff < -g.percent/8 {
@@ -185,6 +193,9 @@ func (g *Tuner) release(c conditions, room int64) {
 
 // Close gives the process back its own limit: another server may follow.
 func (g *Tuner) Close() {
+	if g.freed != nil {
+		<-g.freed
+	}
 	if !g.guest {
 		debug.SetMemoryLimit(g.given)
 	}

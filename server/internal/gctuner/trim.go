@@ -38,9 +38,43 @@ func (t *trimmer) due(mapped, used, garbage int64) bool {
 
 // Trim must be called after each Tick, with the bytes of the data. If the process has far more, it returns what it can to the system.
 func (g *Tuner) Trim(used int64) {
-	if !g.off && g.confined == 0 && g.trimmer.due(g.mapped(), used, g.demand) {
-		go debug.FreeOSMemory() // one collection, because clients are being served
+	if !g.off && g.confined == 0 && !g.freeing() && g.trimmer.due(g.mapped(), used, g.demand) {
+		g.free(debug.FreeOSMemory) // one collection, because clients are being served
 	}
+}
+
+// free runs work, which returns pages to the system, in the background. Go cannot preempt that, and gigabytes take a second. The start of
+// a collection would stop the world for as long, and with it Raft's heartbeats. So none starts unless the process outgrows its size.
+func (g *Tuner) free(work func()) {
+	if g.off {
+		go work()
+		return
+	}
+	if g.freeing() {
+		return
+	}
+	if g.confined == 0 { // otherwise there is a limit already
+		g.limit = min(g.limit, g.mapped()+g.headroom)
+		debug.SetMemoryLimit(g.limit)
+	}
+	freed, percent := make(chan struct{}), g.percent
+	g.freed = freed
+	go func() {
+		defer close(freed)
+		debug.SetGCPercent(-1) // this waits for a collection that has begun
+		work()
+		debug.SetGCPercent(percent)
+	}()
+}
+
+// freeing reports whether the work of free still runs.
+func (g *Tuner) freeing() bool {
+	select {
+	case <-g.freed:
+		g.freed = nil
+	default:
+	}
+	return g.freed != nil
 }
 
 func freeMemory() {

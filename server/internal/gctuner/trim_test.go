@@ -1,6 +1,7 @@
 package gctuner
 
 import (
+	"runtime/debug"
 	"slices"
 	"testing"
 )
@@ -24,5 +25,50 @@ func TestTrimmer(t *testing.T) {
 	}
 	if at := attempts(firstTrim, 2000, 10, 0); len(at) != 1 {
 		t.Errorf("after a deletion it is trimmed at %v", at)
+	}
+}
+
+var garbage []byte
+
+// A collection that starts while pages are returned would stop the process until they all are.
+func TestNoCollectionWhileFreeing(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	g := New(false)
+	defer g.Close()
+	g.off = false
+	var calls uint64
+	// collections allocates that many MB, with a tick after each, and counts the collections meanwhile.
+	collections := func(mb int64) int64 {
+		var before, after debug.GCStats
+		debug.ReadGCStats(&before)
+		for range mb {
+			garbage = make([]byte, 1<<20)
+			calls++
+			g.Tick(calls, 0)
+		}
+		debug.ReadGCStats(&after)
+		return after.NumGC - before.NumGC
+	}
+	const deleted = 512 // MB
+	garbage = make([]byte, deleted<<20)
+	garbage = nil
+	started, end := make(chan struct{}), make(chan struct{})
+	g.free(func() {
+		debug.FreeOSMemory()
+		close(started)
+		<-end
+	})
+	<-started
+	if n := collections(deleted / 2); n != 0 {
+		t.Errorf("%d collections while pages are returned, want none", n)
+	}
+	if n := collections(2 * deleted); n == 0 {
+		t.Error("no collection, although the process outgrows its size")
+	}
+	freed := g.freed
+	close(end)
+	<-freed
+	if n, limit := collections(deleted), debug.SetMemoryLimit(-1); n == 0 || limit != g.given {
+		t.Errorf("afterwards %d collections and a limit of %d, want some and %d", n, limit, g.given)
 	}
 }
