@@ -67,17 +67,22 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 	}
 }
 
-// Whatever the Reader accepts, Pebble decodes to the same rows.
+// Whatever the Reader accepts, Pebble decodes to the same rows. It has no patches, which are laid out like a Set.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte{byte(Set), 1, 'a', 1, 'b', byte(Delete), 1, 'c', byte(DeleteRange), 0, 0, byte(Delta), 1, 'd', 0})
 	f.Add([]byte{byte(Set), 0, 0xff})
 	f.Add([]byte{byte(Delete), 0x80, 0x80, 0x80, 0x80, 0x80, 0})
 	f.Add([]byte{0xff})
+	f.Add([]byte{byte(Patch), 1, 'a', 1, 'b', byte(Delete), 0})
 	f.Fuzz(func(t *testing.T, rows []byte) {
-		ours, theirs := Read(append(make([]byte, batchrepr.HeaderLen), rows...)), batchrepr.Reader(rows)
+		ours, theirs := Read(append(make([]byte, batchrepr.HeaderLen), rows...)), batchrepr.Reader(bytes.Clone(rows))
 		for ours.Next() {
+			want := ours.Kind
+			if want == Patch && theirs[0] == byte(Patch) {
+				want, theirs[0] = Set, byte(Set)
+			}
 			kind, key, value, ok, err := theirs.Next()
-			if !ok || kind != ours.Kind || !bytes.Equal(key, ours.Key) || !bytes.Equal(value, ours.Value) {
+			if !ok || kind != want || !bytes.Equal(key, ours.Key) || !bytes.Equal(value, ours.Value) {
 				t.Fatalf("got %v %q %q, and Pebble %v %q %q (%v)", ours.Kind, ours.Key, ours.Value, kind, key, value, err)
 			}
 			if ours.Len() != len(theirs) {
