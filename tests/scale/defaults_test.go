@@ -100,7 +100,8 @@ var accepted = []struct {
 	{"delete-million", false, func(c target) (string, string) {
 		c.Do("EVAL", "for i = 1, 1e6 do redis.call('SET', 'cache:' .. i, i) end", "0")
 		c.Do("EVAL", deleteAll, "0")
-		return "return redis.call('DBSIZE')", "0"
+		c.Do("SET last 1") // a follower that has applied nothing is empty, too
+		return "return redis.call('DBSIZE') .. ' ' .. redis.call('EXISTS', 'last')", "1 1"
 	}},
 }
 
@@ -139,13 +140,14 @@ func inCluster(t *testing.T, bin string, run func(target) (script, want string))
 	for _, addr := range cluster.Addrs {
 		node := dial(t, addr)
 		node.Do("READONLY")
-		for range 600 { // a follower may still be applying the log
-			if node.Try("EVAL_RO", script, "0") == want {
-				break
-			}
+		got := node.Try("EVAL_RO", script, "0")
+		for i := 0; i < 600 && got != want; i++ { // a follower may still be applying the log
 			c.Do("BLPOP nothing 0.1")
+			got = node.Try("EVAL_RO", script, "0")
 		}
-		node.Want(want, "EVAL_RO", script, "0")
+		if got != want {
+			t.Errorf("%s on %s: got %q, want %q", script, addr, got, want)
+		}
 	}
 	if after := term(); after != before {
 		t.Errorf("an election: term %s, then %s", before, after)
