@@ -53,17 +53,19 @@ func (g *Tuner) free(work func()) {
 	if g.freeing() {
 		return
 	}
-	if g.confined == 0 { // otherwise there is a limit already
-		g.limit = min(g.limit, g.mapped()+g.headroom)
-		debug.SetMemoryLimit(g.limit)
-	}
-	freed, percent := make(chan struct{}), g.percent
+	freed, percent, limit := make(chan struct{}), g.percent, debug.SetMemoryLimit(-1)
+	size := min(limit, g.mapped()+g.headroom)
+	debug.SetMemoryLimit(size)
 	g.freed = freed
 	go func() {
 		defer close(freed)
 		debug.SetGCPercent(-1) // this waits for a collection that has begun
 		work()
+		// A long command can delay the next Tick, so the settings are restored here. Confine may have set another limit.
 		debug.SetGCPercent(percent)
+		if debug.SetMemoryLimit(-1) == size {
+			debug.SetMemoryLimit(limit)
+		}
 	}()
 }
 

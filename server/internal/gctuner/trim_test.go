@@ -68,7 +68,7 @@ func TestNoCollectionWhileFreeing(t *testing.T) {
 	freed := g.freed
 	close(end)
 	<-freed
-	if n, limit := collections(deleted), debug.SetMemoryLimit(-1); n == 0 || limit != g.given {
-		t.Errorf("afterwards %d collections and a limit of %d, want some and %d", n, limit, g.given)
+	if percent, limit := debug.SetGCPercent(100), debug.SetMemoryLimit(-1); percent != g.percent || limit != g.given {
+		t.Errorf("before the next tick, GOGC is %d and the limit %d, want %d and %d", percent, limit, g.percent, g.given)
 	}
 }
