@@ -14,6 +14,8 @@ import (
 // The suffix is that of a build with uncommitted changes. Git knows no such commit, so the test refuses it.
 var citedCommit = regexp.MustCompile(`(?i)\bcommit\s+([0-9a-f]{7,40}(?:-dirty)?)\b`)
 
+var captionText = regexp.MustCompile(`(?s)<sub>Measured by.*?</sub>`)
+
 // A reader can repeat a measurement only if the history has its commit. A commit that is rebased after the measurement is lost.
 func TestCitedCommitsAreInTheHistory(t *testing.T) {
 	testtier.Slow(t)
@@ -29,11 +31,17 @@ func TestCitedCommitsAreInTheHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err, pages)
 	}
-	checked := map[[2]string]bool{}
+	checked, captions := map[[2]string]bool{}, 0
 	for page := range strings.SplitSeq(pages, "\n") {
 		text, err := os.ReadFile(filepath.Join(root, page))
 		if err != nil {
 			t.Fatal(err)
+		}
+		for _, caption := range captionText.FindAllString(string(text), -1) {
+			captions++
+			if !citedCommit.MatchString(caption) {
+				t.Errorf("%s has a caption without a commit: %s", page, caption)
+			}
 		}
 		for _, m := range citedCommit.FindAllStringSubmatch(string(text), -1) {
 			citation := [2]string{page, m[1]}
@@ -46,7 +54,7 @@ func TestCitedCommitsAreInTheHistory(t *testing.T) {
 			}
 		}
 	}
-	if len(checked) < 3 {
-		t.Errorf("found only %d cited commits: does the pattern still fit the captions?", len(checked))
+	if captions < 3 {
+		t.Errorf("found only %d captions: does the pattern still fit them?", captions)
 	}
 }
