@@ -151,6 +151,7 @@ func (d *deployment) replicate(c *proctest.Conn) {
 func (d *deployment) measure(t *testing.T, r row, rounds, calls int, first string) usage {
 	c, g := d.dial(t, d.processes[0].Addr), newGenerator(r)
 	d.prepare(c, t, r, g)
+	d.replicate(c) // a follower answers AUTH itself
 	send := d.connect(t, d)
 	call := func() {
 		g.nextCall()

@@ -36,7 +36,7 @@ func routes() []route {
 	return []route{
 		{name: "direct", connect: direct, usual: every},
 		{name: "tls", connect: overTLS},
-		{name: "multi", connect: inTransaction, carries: isStateless},
+		{name: "multi", connect: inTransaction, carries: isQueueable},
 		{name: "script", connect: fromScript, carries: isScriptable, usual: row.writes},
 		{name: "http", connect: overHTTP, carries: isStateless},
 		{name: "disk", nodes: 1, connect: direct, usual: row.writes},
@@ -47,6 +47,8 @@ func routes() []route {
 func isStateless(s *command.Spec) bool {
 	return s.Group != command.GroupConnection && s.Group != command.GroupTransactions && !strings.HasSuffix(s.Name, "subscribe")
 }
+
+func isQueueable(s *command.Spec) bool { return isStateless(s) && s.Flags&command.NoMulti == 0 }
 
 func isScriptable(s *command.Spec) bool { return isStateless(s) && s.Flags&command.NoScript == 0 }
 
@@ -103,13 +105,15 @@ return reply`
 
 func fromScript(t *testing.T, d *deployment) sender {
 	send, sha := direct(t, d), d.dial(t, d.entry).Do("SCRIPT LOAD", callAll).Text
-	return func(commands [][]string) error {
+	run := func(commands [][]string) error {
 		call := []string{"EVALSHA", sha, "0"}
 		for _, words := range commands {
 			call = append(append(call, strconv.Itoa(len(words))), words...)
 		}
 		return send([][]string{call})
 	}
+	check(t, run([][]string{{"PING"}})) // a server's first script allocates the buffers that later ones reuse
+	return run
 }
 
 func overHTTP(t *testing.T, d *deployment) sender {

@@ -64,6 +64,12 @@ func (r row) writes() bool {
 	return slices.ContainsFunc(r.specs(), func(s *command.Spec) bool { return s.Flags&command.Write != 0 })
 }
 
+// sendsPayload reports whether a case sends what DUMP, FUNCTION DUMP or a SCANDUMP has returned.
+func (r row) sendsPayload() bool {
+	return slices.ContainsFunc(r.words(), func(w string) bool { return strings.HasPrefix(w, "$dump") }) ||
+		slices.ContainsFunc(slices.Concat(r.setup...), func(w string) bool { return strings.HasSuffix(w, "DUMP") })
+}
+
 func (r row) needsNewServers() bool { return r.scaling.alone || r.scaling.frees || r.scaling.accounted }
 
 func (r row) runsOn(via route) bool {
@@ -73,8 +79,10 @@ func (r row) runsOn(via route) bool {
 		return slices.Contains(o.routes, via.name)
 	case via.carries != nil && slices.ContainsFunc(r.specs(), func(s *command.Spec) bool { return !via.carries(s) }):
 		return false
-	case via.name == "http" && slices.ContainsFunc(r.words(), func(w string) bool { return strings.HasPrefix(w, "$dump") }):
-		return false // JSON cannot carry a payload
+	case slices.Contains(o.except, via.name):
+		return false
+	case via.name == "http" && r.sendsPayload():
+		return false // JSON cannot carry one
 	}
 	return len(o.routes) > 0 || *everyRoute || via.usual != nil && via.usual(r)
 }
@@ -208,7 +216,8 @@ func (x *run) usage(t *testing.T, r row, n, rounds int) usage {
 func (x *run) floor(r row, n int, needs growth) usage {
 	floor := noiseFloor
 	floor.work *= int64(1 + 2*x.via.nodes)
-	if x.name == "n" && r.scaling.traced || x.surroundings != nil && x.surroundings.scaling.traced {
+	recounted := r.scaling.replaces && x.name == "libraries" && x.via.nodes > 1
+	if recounted || x.name == "n" && r.scaling.traced || x.surroundings != nil && x.surroundings.scaling.traced {
 		const blocksPerEntry = 150
 		floor.work += int64(max(1, x.via.nodes) * blocksPerEntry * 10 * n)
 	}

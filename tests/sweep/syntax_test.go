@@ -19,7 +19,7 @@ package sweep
 //
 //	O(n), O(n*n)       the growth that the job needs, if it is not constant. Such a case is called once, and may consume its data
 //	O(DIMENSION)       the job is linear in that dimension
-//	except=a,b         it does not run in these dimensions, because the server refuses it or for a stated reason
+//	except=a,b         it does not run in these dimensions or on these routes, because the server refuses it or for a stated reason
 //	N=size             the smaller n; the default is 1,000
 //	bytes=size         the length of $e
 //	with=a,b           it uses these fixtures without naming them in a command
@@ -30,6 +30,7 @@ package sweep
 //	frees              the memory that the server retains afterwards does not grow
 //	accounted          the retained memory that INFO does not show does not grow
 //	traced             it has Lua state of that size, which a timer may have the server count once meanwhile
+//	replaces           it replaces a library, so the servers count the state of all libraries again while the test waits for followers
 //	max-mb=size        it allocates at most so much at 10N
 
 import (
@@ -41,10 +42,10 @@ import (
 )
 
 type scalingOptions struct {
-	power                                          int      // of n
-	linearIn, except, routes                       []string // names of dimensions, and of routes
-	n, maxMB                                       int
-	once, alone, refused, frees, accounted, traced bool
+	power                                                    int      // of n
+	linearIn, except, routes                                 []string // names of dimensions, and of routes
+	n, maxMB                                                 int
+	once, alone, refused, frees, accounted, traced, replaces bool
 }
 
 // set reports whether the option is one of the scaling sweep.
@@ -52,7 +53,7 @@ func (o *scalingOptions) set(option string) bool {
 	name, value, _ := strings.Cut(option, "=")
 	number, _ := strconv.Atoi(value)
 	flag := map[string]*bool{"once": &o.once, "alone": &o.alone, "refused": &o.refused, "frees": &o.frees,
-		"accounted": &o.accounted, "traced": &o.traced}[option]
+		"accounted": &o.accounted, "traced": &o.traced, "replaces": &o.replaces}[option]
 	switch {
 	case flag != nil:
 		*flag = true
