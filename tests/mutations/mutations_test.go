@@ -1,6 +1,6 @@
 // Package mutations checks that each guarantee has a test that notices its removal.
 //
-// mutations.txt lists bugs, each with the test that must fail when the bug is planted. With -mutate, TestMutations plants one at a time
+// mutations.txt lists bugs, each with the test that must fail when the bug is planted. With -mutate, TestMutations plants each one
 // through go test -overlay, which leaves the source files unchanged. Without it, the test only checks that the list matches the source.
 // To try some of the bugs:
 //
@@ -85,6 +85,7 @@ func TestMutations(t *testing.T) {
 			if !*mutate {
 				return
 			}
+			t.Parallel() // many tests notice a bug by waiting a minute for a reply
 			// A test that fails anyway would seem to notice every bug. Go caches this run.
 			if got, out := m.run(t, root); got != "passes" {
 				t.Fatalf("without the bug, %s %s, want it to pass:\n%s", m.test, got, out)
