@@ -337,7 +337,10 @@ func TestEveryCommandHasAScalingCase(t *testing.T) {
 		for _, s := range r.specs() {
 			measured[s.FullName()] = true
 		}
-		for _, name := range slices.Concat(r.scaling.linearIn, r.scaling.except) {
+		except := slices.DeleteFunc(slices.Clone(r.scaling.except), func(name string) bool {
+			return slices.ContainsFunc(routes(), func(via route) bool { return via.name == name })
+		})
+		for _, name := range slices.Concat(r.scaling.linearIn, except) {
 			if !slices.ContainsFunc(dimensions(t), func(d dimension) bool { return d.name == name }) {
 				t.Errorf("%s names %s, which is no dimension", r.name, name)
 			}
