@@ -45,7 +45,7 @@ func (s *longString) reallocate(text []byte, n int) {
 	if slabbed(n) {
 		s.pool.place(s, n)
 	} else {
-		s.b, s.slab = make([]byte, 0, sizeClass(n)), nil
+		s.b, s.slab = bigcopy.Uncleared(sizeClass(n))[:0], nil
 	}
 	s.b = bigcopy.Append(s.b, text)
 	old.release(s)
@@ -59,14 +59,12 @@ func (s *longString) discard() {
 
 // resize sets the length to n. New bytes are zero.
 func (s *longString) resize(n int) {
-	kept, size, zeroed := min(n, len(s.b)), stringCapacity(n), false
+	kept, size := min(n, len(s.b)), stringCapacity(n)
 	if n > cap(s.b) || cap(s.b) > size+size/4 {
 		s.reallocate(s.b[:kept], n)
-		zeroed = s.slab == nil
 	}
-	if s.b = s.b[:n]; !zeroed {
-		clear(s.b[kept:])
-	}
+	s.b = s.b[:n]
+	bigcopy.Clear(s.b[kept:])
 }
 
 func (s *longString) setBase(val []byte) {

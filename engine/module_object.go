@@ -76,14 +76,14 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 	switch size := sizeClass(n); {
 	case n == 0:
 	case old == nil && n > maxClassedBytes:
-		b = make([]byte, n, (n+heapPage-1)/heapPage*heapPage)
+		b = bigcopy.Uncleared((n + heapPage - 1) / heapPage * heapPage)[:n]
 	case n > cap(old) || cap(old) > size+size/4:
-		b = make([]byte, n, size)
+		b = bigcopy.Uncleared(size)[:n]
 		bigcopy.Copy(b, old)
 	default:
 		b = old[:n]
-		clear(b[min(n, len(old)):])
 	}
+	bigcopy.Clear(b[min(n, len(old)):])
 	o.used += cap(b) - cap(old)
 	o.buffers[id] = b
 	if n == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/evald/evald/engine/rowpatch"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Large values are stored in pieces. Pebble keeps a row in one block, and a compaction holds a block of every input table in memory,
@@ -120,9 +121,9 @@ func (t *Tables) whole(rows pebble.Reader, value []byte) ([]byte, error) {
 		return nil, t.openError(err)
 	}
 	defer it.Close()
-	all := make([]byte, 0, min(size, 1<<30))
+	all := bigcopy.Uncleared(int(min(size, 1<<30)))[:0]
 	for ok := it.First(); ok; ok = it.Next() {
-		all = append(all, it.Value()...)
+		all = bigcopy.Append(all, it.Value())
 	}
 	if err := it.Error(); err != nil {
 		return nil, t.openError(err)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/session"
 )
@@ -186,10 +187,10 @@ func cloneArgs(args [][]byte) [][]byte {
 	for _, a := range args {
 		n += len(a)
 	}
-	all, out := make([]byte, 0, n), make([][]byte, len(args))
+	all, out := bigcopy.Uncleared(n)[:0], make([][]byte, len(args))
 	for i, a := range args {
 		from := len(all)
-		all = append(all, a...)
+		all = bigcopy.Append(all, a)
 		out[i] = all[from:len(all):len(all)]
 	}
 	return out

@@ -167,7 +167,7 @@ func (r *reader) join(last []byte) []byte {
 	for _, part := range r.parts {
 		size += len(part)
 	}
-	rows := make([]byte, 0, size)
+	rows := bigcopy.Uncleared(size)[:0]
 	for _, part := range append(r.parts, last) {
 		for piece := range slices.Chunk(part, joinStep) {
 			rows = bigcopy.Append(rows, piece) // a loop of plain appends has no preemption point

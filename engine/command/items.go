@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/chunked"
 	"github.com/evald/evald/engine/order"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // An item is an element that was copied out of the keyspace.
@@ -60,7 +61,7 @@ func (c *Ctx) release(s *items) {
 // room returns n bytes, not zeroed, that stay valid until the release.
 func (s *items) room(n int) []byte {
 	if s.block == nil || cap(s.block)-len(s.block) < n {
-		s.block = make([]byte, 0, max(n, 256, min(2*cap(s.block), maxItemBlock)))
+		s.block = bigcopy.Uncleared(max(n, 256, min(2*cap(s.block), maxItemBlock)))[:0]
 	}
 	at := len(s.block)
 	s.block = s.block[:at+n]

@@ -1,5 +1,7 @@
 package rdb
 
+import "github.com/evald/evald/internal/bigcopy"
+
 // LZF, the compression of strings in payloads: literal runs and references of up to 264 bytes within the
 // last 8 kB.
 
@@ -141,7 +143,7 @@ func decompress(src []byte, size uint64) ([]byte, bool) {
 	if size > uint64(len(src))*lzfMaxRatio {
 		return nil, false
 	}
-	dst := make([]byte, 0, size)
+	dst := bigcopy.Uncleared(int(size))[:0]
 	for i := 0; i < len(src); {
 		c := int(src[i])
 		i++

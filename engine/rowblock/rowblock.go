@@ -32,7 +32,7 @@ func (b *Builder) Delete(key []byte) { b.add(kindDelete, key, nil) }
 func (b *Builder) add(kind byte, key, value []byte) {
 	need, last := 1+2*binary.MaxVarintLen64+len(key)+len(value), len(b.pages)-1
 	if last < 0 || cap(b.pages[last])-len(b.pages[last]) < need {
-		b.pages, last = append(b.pages, make([]byte, 0, max(need, min(pageBytes, 4096+b.bytes)))), last+1
+		b.pages, last = append(b.pages, bigcopy.Uncleared(max(need, min(pageBytes, 4096+b.bytes)))[:0]), last+1
 	}
 	page := append(binary.AppendUvarint(append(b.pages[last], kind), uint64(len(key))), key...)
 	if kind == kindSet {
@@ -56,7 +56,7 @@ func Join(progress func(bytes int), builders ...*Builder) (k Block) {
 		size, k.Count = size+b.bytes, k.Count+b.count
 	}
 	k.start = min(margin, 1024+size/16)
-	k.data = make([]byte, k.start, size+2*k.start)
+	k.data = bigcopy.Uncleared(size + 2*k.start)[:k.start]
 	for _, b := range builders {
 		for i, page := range b.pages {
 			k.data, b.pages[i] = bigcopy.Append(k.data, page), nil

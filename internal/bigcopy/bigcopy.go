@@ -1,10 +1,49 @@
-// Package bigcopy copies large byte slices in steps.
+// Package bigcopy allocates, copies and clears large byte slices without holding up the garbage collector.
 //
 // Go cannot preempt copy or append. If the garbage collector stops the world during a copy of hundreds of megabytes,
 // every goroutine waits for its end, and a Raft leader misses enough heartbeats to cause an election.
 package bigcopy
 
+import (
+	"bytes"
+	"strings"
+	"unsafe"
+)
+
 const step = 256 << 10
+
+var zeros [step]byte
+
+// Uncleared returns n bytes with any contents.
+//
+// A large make often starts a collection, and then clears the memory. The collector may fail to suspend it until it has finished.
+// Meanwhile every goroutine that allocates waits for the collector.
+func Uncleared(n int) []byte {
+	if n < step {
+		return make([]byte, n)
+	}
+	var b strings.Builder
+	b.Grow(n)
+	b.WriteByte(0)
+	return unsafe.Slice(unsafe.StringData(b.String()), n)
+}
+
+// Clear is clear. It leaves long runs of zeros unwritten, so the OS need not provide memory for them.
+func Clear(b []byte) {
+	for ; len(b) >= step; b = b[step:] {
+		clearStep(b[:step])
+	}
+	clear(b)
+}
+
+// clearStep is not inlined because its prologue is the preemption point.
+//
+//go:noinline
+func clearStep(b []byte) {
+	if !bytes.Equal(b, zeros[:]) {
+		clear(b)
+	}
+}
 
 // Copy is copy. If the slices overlap, dst must not begin after src.
 func Copy(dst, src []byte) (n int) {
@@ -19,7 +58,7 @@ func Copy(dst, src []byte) (n int) {
 //go:noinline
 func copyStep(dst, src []byte) int { return copy(dst, src) }
 
-// Grow returns b with room for n more bytes.
+// Grow returns b with room for n more bytes. The room has any contents.
 func Grow(b []byte, n int) []byte {
 	if n <= cap(b)-len(b) {
 		return b
@@ -29,7 +68,7 @@ func Grow(b []byte, n int) []byte {
 
 // grow leaves some room for what follows a large value, such as a line end or a checksum.
 func grow(b []byte, n int) []byte {
-	grown := make([]byte, len(b), max(2*len(b), len(b)+n+min(n/8, step)))
+	grown := Uncleared(max(2*len(b), len(b)+n+min(n/8, step)))[:len(b)]
 	Copy(grown, b)
 	return grown
 }

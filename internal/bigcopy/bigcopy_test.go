@@ -22,3 +22,20 @@ func TestMatchesBuiltins(t *testing.T) {
 		}
 	}
 }
+
+func TestClear(t *testing.T) {
+	for _, n := range []int{0, 1, step - 1, step, step + 1, 3*step + 7} {
+		b := Uncleared(n + 2)
+		if len(b) != n+2 || cap(b) != n+2 {
+			t.Fatalf("Uncleared(%d) has length %d and capacity %d", n+2, len(b), cap(b))
+		}
+		for _, dirty := range []int{1, step, step + 1, n / 2, n} {
+			clear(b)
+			b[0], b[min(dirty, n)], b[n+1] = 1, 1, 1
+			Clear(b[1 : n+1])
+			if b[0] != 1 || b[n+1] != 1 || bytes.Count(b, []byte{0}) != n {
+				t.Errorf("Clear of %d bytes, of which number %d is set", n, dirty)
+			}
+		}
+	}
+}

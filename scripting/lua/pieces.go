@@ -6,9 +6,10 @@ package lua
 import (
 	"bytes"
 	"runtime"
-	"strings"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (
@@ -61,15 +62,7 @@ func allotBytes(s *State, n int) []byte {
 	if n < bigBlock {
 		return make([]byte, n)
 	}
-	return aside(s, func() []byte { return uncleared(n) })
-}
-
-// uncleared returns n bytes with any contents.
-func uncleared(n int) []byte {
-	var b strings.Builder
-	b.Grow(n)
-	b.WriteByte(0)
-	return unsafe.Slice(unsafe.StringData(b.String()), n)
+	return aside(s, func() []byte { return bigcopy.Uncleared(n) })
 }
 
 // aside calls do on another goroutine, and calls the host again and again until do returns.

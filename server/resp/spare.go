@@ -1,6 +1,10 @@
 package resp
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/evald/evald/internal/bigcopy"
+)
 
 // Spare are buffers that readers, or writers, leave to each other. Without them, each command or reply of some megabytes would make
 // several times its size of garbage.
@@ -25,7 +29,7 @@ func (s *Spare) take(n, whole int) []byte {
 			return b
 		}
 	}
-	return make([]byte, 0, n)
+	return bigcopy.Uncleared(n)[:0]
 }
 
 // reuse is take, but it returns nil if no spare buffer fits.

@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 type editor struct {
@@ -25,7 +26,7 @@ const arenaSize = 32 << 10
 // alloc returns an empty slice with capacity n.
 func (e *editor) alloc(n int) []byte {
 	if n > arenaSize/4 {
-		return make([]byte, 0, n)
+		return bigcopy.Uncleared(n)[:0]
 	}
 	if n > cap(e.arena)-len(e.arena) {
 		e.arena = make([]byte, 0, min(2*cap(e.arena)+n, arenaSize))

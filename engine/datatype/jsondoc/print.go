@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // printer writes JSON text. It stops early, with incomplete text, once it is full.
@@ -54,7 +55,7 @@ func (p *printer) makeRoom(n int) {
 
 func (p *printer) grow(n int) {
 	size := min(len(p.out)+max(min(len(p.out), 64<<20), len(p.out)/4), p.limit)
-	grown := make([]byte, 0, size+2*n)
+	grown := bigcopy.Uncleared(size + 2*n)[:0]
 	for part := range slices.Chunk(p.out, copyStep) {
 		grown = append(grown, part...)
 		p.yield(len(part))

@@ -13,6 +13,8 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Ref locates a record: its page number and, in the low 16 bits, its offset. Compaction changes it.
@@ -152,7 +154,7 @@ func (s *store) headroom() int {
 func (s *store) realloc(p *page, n int) {
 	n = allocSize(n)
 	s.mem += n - cap(p.b)
-	p.b = append(make([]byte, 0, n), p.b...)
+	p.b = bigcopy.Append(bigcopy.Uncleared(n)[:0], p.b)
 }
 
 // trim frees the capacity that a bulk load has left in the tail page.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/internal/fair"
 )
 
@@ -108,7 +109,7 @@ func (b *Buffer) Write(p []byte) (int, error) {
 		return 0, errMemory
 	}
 	if size > cap(b.Bytes) && size > smallBuffer { // append would grow by a quarter, and leave four times the size as garbage
-		b.Bytes = append(make([]byte, 0, max(size, min(2*len(b.Bytes), b.x.g.Memory.Room(b.share, b.x)))), b.Bytes...)
+		b.Bytes = bigcopy.Append(bigcopy.Uncleared(max(size, min(2*len(b.Bytes), b.x.g.Memory.Room(b.share, b.x))))[:0], b.Bytes)
 	}
 	b.Bytes = append(b.Bytes, p...)
 	return len(p), nil
