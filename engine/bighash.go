@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine/internal/paged"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // bigHash is a hash in pages. Row value: the expiry as a varint, 0 for none, and the value.
@@ -33,7 +34,7 @@ func (h *bigHash) element(dst, field []byte) ([]byte, bool) {
 }
 
 func appendHashRow(dst, val []byte, at int64) []byte {
-	return append(binary.AppendUvarint(dst, uint64(at)), val...)
+	return bigcopy.Append(binary.AppendUvarint(dst, uint64(at)), val)
 }
 
 const maxFieldExpiry = 1 << 62

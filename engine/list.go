@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/list"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // List is a list opened for one command. It is valid until another key of the database is changed. Indexes
@@ -382,7 +383,7 @@ func (l *bigList) recordChange(pos int64, old []byte, existed bool) {
 
 func (l *bigList) element(dst, sub []byte) ([]byte, bool) {
 	v, ok := l.l.AtPos(subPos(sub))
-	return append(dst, v...), ok
+	return bigcopy.Append(dst, v), ok
 }
 
 var errBadPosition = errors.New("bad list position")

@@ -115,7 +115,7 @@ func (s *longString) appendPagesSub(dst []byte, _ uint32) []byte { return append
 
 // element and elements present the whole value as a base row. Turns are encoded by encodeString.
 func (s *longString) element(dst, sub []byte) ([]byte, bool) {
-	return append(dst, s.b...), len(sub) == 0
+	return bigcopy.Append(dst, s.b), len(sub) == 0
 }
 func (s *longString) elements(f func(sub, val []byte) bool) { f(nil, s.b) }
 

@@ -26,11 +26,10 @@ const (
 	// patchedShift is the log2 of the page size where changes are patches. Large rows make writing, loading and compacting cheap.
 	patchedShift = 12
 
-	moduleObjectBytes = 320     // the struct, the header and an empty Go map
-	bufferSlotBytes   = 48      // a buffer's share of the Go map
-	minBufferSlots    = 6       // the smallest Go map takes as much as these
-	mapTableBytes     = 192     // the Go map of the ordered maps
-	heapPage          = 8 << 10 // Go allocates whole pages above maxClassedBytes
+	moduleObjectBytes = 320 // the struct, the header and an empty Go map
+	bufferSlotBytes   = 48  // a buffer's share of the Go map
+	minBufferSlots    = 6   // the smallest Go map takes as much as these
+	mapTableBytes     = 192 // the Go map of the ordered maps
 	maxClassedBytes   = 32 << 10
 )
 
@@ -76,7 +75,7 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 	switch size := sizeClass(n); {
 	case n == 0:
 	case old == nil && n > maxClassedBytes:
-		b = bigcopy.Uncleared((n + heapPage - 1) / heapPage * heapPage)[:n]
+		b = bigcopy.Block(n)[:n]
 	case n > cap(old) || cap(old) > size+size/4:
 		b = bigcopy.Uncleared(size)[:n]
 		bigcopy.Copy(b, old)

@@ -4,7 +4,6 @@ package replica
 // of the entries that the tables have got since. Once engine.Applier.Repair has read them back, the keyspace is that of any follower.
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // uncommitted has the turns with which a server has stepped down.
@@ -25,7 +25,7 @@ type uncommitted struct {
 // takeUncommitted is called after a stepDown that was not clean.
 func (c *core) takeUncommitted() (u uncommitted) {
 	l := &c.lead
-	u = uncommitted{l.proposed, l.tail, bytes.Clone(l.batch.Batch()), l.lastApplied}
+	u = uncommitted{l.proposed, l.tail, bigcopy.Append(nil, l.batch.Batch()), l.lastApplied}
 	l.proposed, l.tail, l.lost = nil, nil, false
 	l.batch.reset()
 	return u

@@ -71,7 +71,7 @@ func (s *items) room(n int) []byte {
 // keep returns a copy of b that is not nil, and is valid until the release.
 func (s *items) keep(b []byte) []byte {
 	kept := s.room(len(b))
-	copy(kept, b)
+	bigcopy.Copy(kept, b)
 	return kept
 }
 

@@ -23,7 +23,8 @@ package compact
 import (
 	"encoding/binary"
 	"math"
-	"slices"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (
@@ -250,7 +251,7 @@ func splice(b []byte, off, del int, it *item) []byte {
 		b = b[:old+whole-del]
 	}
 	copy(b[off:], it.head[:it.n])
-	copy(b[off+it.n:], it.str)
+	bigcopy.Copy(b[off+it.n:], it.str)
 	putBack(b[off+size:off+whole], size)
 	if del == 0 {
 		addLen(b, 1)
@@ -264,7 +265,7 @@ func grow(b []byte, n int) []byte {
 	if n <= cap(b) {
 		return b[:n]
 	}
-	grown := slices.Grow([]byte(nil), n)[:n]
-	copy(grown, b)
+	grown := bigcopy.Block(n)[:n]
+	bigcopy.Copy(grown, b)
 	return grown
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/evald/evald/engine/compact"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (
@@ -36,16 +37,13 @@ func (c *chunk) fits(size int) bool {
 
 func (c *chunk) memory() int { return chunkBytes + cap(c.pack) + 8*cap(c.positions) }
 
-// newPack returns an empty pack of at least size bytes. Its capacity is all that Go allocates for it.
-func newPack(size int) []byte { return slices.Grow([]byte(nil), size) }
-
 // reserve makes room for elem. It doubles the pack, where package compact would copy it for every size class.
 func (c *chunk) reserve(elem []byte) {
 	if cap(c.pack) >= chunkCap {
 		return
 	}
 	if need := max(len(c.pack), chunkHeader) + compact.SizeOf(elem); need > cap(c.pack) {
-		c.pack = append(newPack(max(need, min(2*cap(c.pack), chunkCap))), c.pack...)
+		c.pack = append(bigcopy.Block(max(need, min(2*cap(c.pack), chunkCap))), c.pack...)
 	}
 }
 

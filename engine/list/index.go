@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 	"sort"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // index holds the chunks in slots[lo:hi]; none of them is empty between calls. The tree sums counts only
@@ -38,7 +40,7 @@ func (x *index) chunk(size int) *chunk {
 	case size > largeElement:
 		capacity = maxChunk - (maxChunk-chunkHeader)%size // for a whole number of such elements
 	}
-	return &chunk{pack: newPack(max(capacity, chunkHeader+size)), step: stride}
+	return &chunk{pack: bigcopy.Block(max(capacity, chunkHeader+size)), step: stride}
 }
 
 // measure updates the count of bytes after a change of c.

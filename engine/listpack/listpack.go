@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 const (
@@ -158,7 +159,7 @@ func Append(lp, s []byte) []byte {
 		lp = append(lp, 0xF0)
 		lp = binary.LittleEndian.AppendUint32(lp, uint32(n))
 	}
-	lp = append(lp, s...)
+	lp = bigcopy.Append(lp, s)
 	return finish(lp, start)
 }
 

@@ -10,6 +10,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Kinds of rows, the first byte of a row key.
@@ -346,7 +348,8 @@ func cutText(b []byte) (text, rest []byte, ok bool) {
 func (it *Iterator) AppendPairs(b []byte) []byte {
 	for it.NextPair() {
 		b = appendText(b, it.Name())
-		b = appendText(b, it.Value())
+		value := it.Value()
+		b = bigcopy.Append(binary.AppendUvarint(b, uint64(len(value))), value)
 	}
 	return b
 }

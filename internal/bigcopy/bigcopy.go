@@ -6,11 +6,15 @@ package bigcopy
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unsafe"
 )
 
-const step = 256 << 10
+const (
+	step     = 256 << 10
+	heapPage = 8 << 10 // Go allocates large blocks in whole pages
+)
 
 var zeros [step]byte
 
@@ -26,6 +30,14 @@ func Uncleared(n int) []byte {
 	b.Grow(n)
 	b.WriteByte(0)
 	return unsafe.Slice(unsafe.StringData(b.String()), n)
+}
+
+// Block returns an empty slice with room for n bytes, which has any contents. Its capacity is all that Go allocates for it.
+func Block(n int) []byte {
+	if n < step {
+		return slices.Grow([]byte(nil), n)
+	}
+	return Uncleared((n + heapPage - 1) / heapPage * heapPage)[:0]
 }
 
 // Clear is clear. It leaves long runs of zeros unwritten, so the OS need not provide memory for them.
@@ -46,7 +58,14 @@ func clearStep(b []byte) {
 }
 
 // Copy is copy. If the slices overlap, dst must not begin after src.
-func Copy(dst, src []byte) (n int) {
+func Copy(dst, src []byte) int {
+	if len(src) > step {
+		return copyLarge(dst, src)
+	}
+	return copy(dst, src)
+}
+
+func copyLarge(dst, src []byte) (n int) {
 	for end := min(len(dst), len(src)); n < end; {
 		n += copyStep(dst[n:], src[n:min(n+step, end)])
 	}
@@ -69,7 +88,7 @@ func Grow(b []byte, n int) []byte {
 // grow leaves some room for what follows a large value, such as a line end or a checksum.
 func grow(b []byte, n int) []byte {
 	grown := Uncleared(max(2*len(b), len(b)+n+min(n/8, step)))[:len(b)]
-	Copy(grown, b)
+	copyLarge(grown, b)
 	return grown
 }
 
@@ -84,6 +103,6 @@ func Append(dst, src []byte) []byte {
 func appendLarge(dst, src []byte) []byte {
 	at := len(dst)
 	dst = Grow(dst, len(src))[:at+len(src)]
-	Copy(dst[at:], src)
+	copyLarge(dst[at:], src)
 	return dst
 }

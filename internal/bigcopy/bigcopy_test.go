@@ -3,6 +3,7 @@ package bigcopy
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -19,6 +20,14 @@ func TestMatchesBuiltins(t *testing.T) {
 			if n := Copy(got, got[a:]); !bytes.Equal(got[:n], all[a:a+b]) {
 				t.Errorf("Copy of %d bytes, %d to the left", b, a)
 			}
+		}
+	}
+}
+
+func TestBlock(t *testing.T) {
+	for _, n := range []int{1, 100, step - 1, step, step + 1, 3*step + 7} {
+		if b, want := Block(n), cap(slices.Grow([]byte(nil), n)); len(b) != 0 || cap(b) != want {
+			t.Errorf("Block(%d) has length %d and capacity %d, want 0 and %d", n, len(b), cap(b), want)
 		}
 	}
 }

@@ -45,6 +45,15 @@ const (
 
 func sum(s string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(s))) }
 
+// longValue returns a job that stores one value of 400 MB with a command. The Lua expression reads it.
+func longValue(command, read string) func(c target) (script, want string) {
+	return func(c target) (string, string) {
+		value := noise(400 << 20)
+		c.Do(command, value)
+		return "return " + read + ":sub(-99)", value[len(value)-99:]
+	}
+}
+
 // accepted are jobs that Redis does by default. Each returns a script that reads the result, and its reply.
 var accepted = []struct {
 	name  string
@@ -80,6 +89,9 @@ var accepted = []struct {
 		c.Do("SET k", value)
 		return "return redis.call('GETRANGE', 'k', -99, -1)", value[len(value)-99:]
 	}},
+	{"long-hash-value", false, longValue("HSET k f", "redis.call('HGET', 'k', 'f')")},
+	{"long-list-element", false, longValue("RPUSH k", "redis.call('LINDEX', 'k', 0)")},
+	{"long-stream-value", false, longValue("XADD k 1-1 f", "redis.call('XRANGE', 'k', '-', '+')[1][2][2]")},
 	{"expire", false, func(c target) (string, string) {
 		c.Do("EVAL", "for i = 1, 70 do redis.call('SET', i, ARGV[1]) end", "0", noise(1<<20))
 		if n := c.logged("EVAL", "for i = 1, 70 do redis.call('EXPIREAT', i, 9999999999) end", "0"); n > 8192 {

@@ -1,6 +1,10 @@
 package paged
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/evald/evald/internal/bigcopy"
+)
 
 // Hash maps fields to values. A field's expiry, at, is in unix ms, or 0 for none.
 //
@@ -60,7 +64,7 @@ func readBody(body []byte) (val []byte, at int64) {
 func writeBody(body, val []byte, at int64) {
 	offset := lengthOffset(at != 0)
 	start := offset + uvarintLen(len(val))
-	copy(body[start:], val) // first, because val may be a part of body
+	bigcopy.Copy(body[start:], val) // first, because val may be a part of body
 	binary.PutUvarint(body[offset:], uint64(len(val)))
 	body[0] = byte(len(body) - start - len(val))
 	if at != 0 {
@@ -87,7 +91,7 @@ func (h *Hash) Set(field, val []byte, at int64) (created bool) {
 		return true
 	}
 	if oldVal, oldAt := readBody(body); len(oldVal) == len(val) && oldAt == at {
-		copy(oldVal, val)
+		bigcopy.Copy(oldVal, val)
 		return false
 	}
 	old, padding := b.ref(slot), 0
