@@ -1,4 +1,4 @@
-// Package compat checks that programs written for 0.7.0 still work, and that the data of every release opens.
+// Package compat checks that programs written for 0.8.0 still work, and that the data of every release opens.
 //
 // A surface (the Go API, the flags, the metrics ...) is observed as a set of facts, each a name with a value.
 // testdata/RELEASE/SURFACE.txt has the facts that a release added or changed, and testdata/releases.txt lists the

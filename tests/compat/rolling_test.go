@@ -25,22 +25,6 @@ func lastRelease(t *testing.T) string {
 	return all[len(all)-1]
 }
 
-// scenarioCorrections adapt the last release's scenarios to results that the changelog lists as changed.
-var scenarioCorrections = []struct{ file, old, new string }{
-	// A fence or epoch is at least the time, so its counter is first set ahead of the clock.
-	{"mutex.txt", "m.cycle => 1\nm.cycle => 2\n",
-		"redis SET shop:lock:{report}:fence 8000000000000000\nm.cycle => 8000000000000001\nm.cycle => 8000000000000002\n"},
-	{"mutex.txt", `:fence => "2"`, `:fence => "8000000000000002"`},
-	{"unnamed.txt", "m.cycle => 1\nm.cycle => 2\n",
-		"redis SET lock:{report}:fence 8000000000000000\nm.cycle => 8000000000000001\nm.cycle => 8000000000000002\n"},
-	{"permits.txt", "\ne.campaign", "\nredis SET leader:{cron}:epoch 8000000000000000\ne.campaign"},
-	{"permits.txt", "\nann.campaign", "\nredis SET shop:leader:{cron}:epoch 8000000000000000\nann.campaign"},
-	{"permits.txt", `"epoch": `, `"epoch": 800000000000000`},
-	{"permits.txt", `:epoch => "2"`, `:epoch => "8000000000000002"`},
-	// Jobs that die in one millisecond are listed in that order, not by their IDs.
-	{"drain.txt", `{"id": "lazy"}, {"id": "odd"}`, `{"id": "odd"}, {"id": "lazy"}`},
-}
-
 // The last release's own scenarios drive its clients for Go, TypeScript and Python.
 func TestUpgradeKeepsClients(t *testing.T) {
 	if !*history {
@@ -50,14 +34,6 @@ func TestUpgradeKeepsClients(t *testing.T) {
 	venv, err := filepath.Abs(root + "/clients/python/.venv")
 	check(t, err)
 	check(t, os.Symlink(venv, dir+"/clients/python/.venv"))
-	for _, c := range scenarioCorrections {
-		path := dir + "/tests/generated/scenarios/" + c.file
-		text := readFile(t, path)
-		if !strings.Contains(text, c.old) {
-			t.Fatalf("%s of the last release lacks %q", c.file, c.old)
-		}
-		writeFile(t, path, strings.ReplaceAll(text, c.old, c.new))
-	}
 	out := run(t, dir, "go", "test", "-pgo=off", "-count=1", "-v", "-run", "TestScenarios/^(go|ts|python|asyncio)$", "./tests/generated",
 		"-args", "-binary", proctest.Build(t))
 	for _, name := range []string{"go", "ts", "python", "asyncio"} {
