@@ -42,7 +42,7 @@ spec:
             podAffinityTerm: {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: evald}}}
       containers:
       - name: evald
-        image: your-registry/evald:0.8.0 # where you pushed the image
+        image: your-registry/evald:0.9.0 # where you pushed the image
         # Clients get these names in redirects and from Sentinel, so they must resolve from every namespace.
         # A volume belongs to its node's name: for an existing cluster, keep the list that it was created with.
         args: [serve, --dir, /data, --cluster, "evald-0.evald.$(NS).svc:6379,evald-1.evald.$(NS).svc:6379,evald-2.evald.$(NS).svc:6379"]

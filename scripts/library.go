@@ -16,7 +16,7 @@ import (
 )
 
 // Version is the version of the pattern library; `<area>_version` returns it.
-const Version = "0.8.0"
+const Version = "0.9.0"
 
 //go:embed shared/*.lua lock/*.lua lock/*.cases lock/shared/*.lua
 //go:embed ratelimit/*.lua ratelimit/*.cases ratelimit/shared/*.lua

@@ -4,7 +4,7 @@ package version
 import "runtime/debug"
 
 // Release is the version of this source tree.
-const Release = "0.8.0"
+const Release = "0.9.0"
 
 // Number is the version of this build. `make dist` sets it when it links.
 var Number = Release

@@ -2,5 +2,5 @@ apiVersion: v2
 name: evald
 description: A three-node cluster of evald, a Redis-compatible server for running Lua scripts
 type: application
-version: 0.8.0
-appVersion: "0.8.0"
+version: 0.9.0
+appVersion: "0.9.0"

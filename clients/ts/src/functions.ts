@@ -4816,7 +4816,7 @@ export class Util {
 }
 
 /** The version of these libraries, as `<library>_version` returns it. */
-export const version: string = '0.8.0';
+export const version: string = '0.9.0';
 
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {
@@ -6583,7 +6583,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,
@@ -8560,7 +8560,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,
@@ -9872,7 +9872,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,
@@ -10704,7 +10704,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,
@@ -11637,7 +11637,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,
@@ -13517,7 +13517,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 `,

@@ -3911,7 +3911,7 @@ class AsyncUtil:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
-version = "0.8.0"
+version = "0.9.0"
 """The version of these libraries, as `<library>_version` returns it."""
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
@@ -5678,7 +5678,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
@@ -7655,7 +7655,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
@@ -8967,7 +8967,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
@@ -9799,7 +9799,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
@@ -10732,7 +10732,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
@@ -12612,7 +12612,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.8.0'
+    return '0.9.0'
   end,
 }
 """,
