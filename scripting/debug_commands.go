@@ -186,6 +186,7 @@ func (d *session) evalWith(c *lua.Call, before, code string, args ...lua.Value) 
 		d.log("<error> " + err.Error())
 		return
 	}
+	d.dbg.addDebuggerUse()
 	v, ok := c.PCall(f, args...)
 	switch {
 	case ok:

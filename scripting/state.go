@@ -88,7 +88,7 @@ func (vm *interpreter) useLibrary(lib *library) {
 		return
 	}
 	if vm.run.active && lib.guard != nil { // bundled libraries have none, because they hold only constants
-		vm.run.used.add(lib)
+		vm.addUse(lib)
 	}
 	if !vm.run.active || !lib.constant() { // the first change by a library's top level does not wait in sharedWrite
 		vm.useState(lib)
@@ -119,10 +119,11 @@ func (vm *interpreter) sharedWrite() {
 	if vm.run.active {
 		vm.runOnce()
 		vm.opt.KS.UseOutsideState()
-		vm.run.used.write()
+		vm.attributeWrites()
 	} else if vm.loading != nil {
 		vm.loading.wrote = true
 		expose(vm.loading.requires...)
+		vm.state.SetAuthor(nil)
 	}
 }
 

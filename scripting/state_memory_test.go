@@ -61,7 +61,7 @@ func TestWriteCostsOnlyWhatItChanges(t *testing.T) {
 				w.expectReplies(write, ":1", "FCALL order 0", ":5")
 			}
 			visits := w.r.state.Visits() - before
-			w.expectReplies("EVAL redis.require('settings').put('k9',type)return(1) 0", ":1", "FCALL order 0", "a function has been stored")
+			w.expectReplies("EVAL redis.require('settings').put('k9',pcall)return(1) 0", ":1", "FCALL order 0", "a function has been stored")
 			return visits
 		}
 		if small, large := visits(100), visits(10_000); large != small {

@@ -3,7 +3,8 @@ package scripting
 // Keeps the code that a caller has stored in a library's Lua state from running with an owner's permissions. It belongs to the command loop.
 //
 // A library may store anything in its own state. Once a run with other code may have written there, the library is exposed. From then
-// on, lua.CodeWatch inspects its state before an owner's run uses it.
+// on, lua.CodeWatch inspects its state before an owner's run uses it. Exposure only saves that work: the verdict depends on who has stored
+// the code, and not on whether the library is exposed.
 
 import (
 	"cmp"
@@ -25,42 +26,65 @@ type exposure struct {
 
 // stateUse lists the libraries with state that a run has used.
 type stateUse struct {
-	entry  *library // whose function, command or callback it runs; may be nil
-	others []*library
-	wrote  bool
-}
-
-func (u *stateUse) add(lib *library) {
-	if !slices.Contains(u.others, lib) {
-		u.others = append(u.others, lib)
-	}
-	if u.wrote { // the barrier reports only the first write
-		u.write()
-	}
+	entry    *library   // whose function, command or callback it runs; may be nil
+	others   []*library // may include entry, which the code of a library without state can require
+	debugged bool       // the debugger has evaluated code in it
+	wrote    bool
 }
 
 // reset keeps the memory of others, so that a script which requires a library's constants does not allocate.
 func (u *stateUse) reset() {
 	clear(u.others)
-	u.entry, u.others, u.wrote = nil, u.others[:0], false
+	*u = stateUse{others: u.others[:0]}
 }
 
-// write exposes the libraries into whose state the run may be storing another's values.
-func (u *stateUse) write() {
-	u.wrote = true
-	expose(u.others...)
-	if u.entry != nil && len(u.others) > 0 {
-		expose(u.entry)
-	} else if u.entry != nil {
-		expose(u.entry.requires...)
+// addUse notes that the run uses the code of lib. It can suspend or stop the run.
+func (vm *interpreter) addUse(lib *library) {
+	u := &vm.run.used
+	if slices.Contains(u.others, lib) {
+		return
 	}
+	u.others = append(u.others, lib)
+	if u.wrote { // the barrier reports only the first write
+		vm.attributeWrites()
+	}
+}
+
+// addDebuggerUse is addUse for code that the debugger evaluates.
+func (vm *interpreter) addDebuggerUse() {
+	vm.run.used.debugged = true
+	if vm.run.used.wrote {
+		vm.attributeWrites()
+	}
+}
+
+// attributeWrites precedes the writes of a run. It exposes the libraries into whose state the run may be storing another's values, and
+// names the library whose own writes these are. It can suspend or stop the run.
+func (vm *interpreter) attributeWrites() {
+	if !vm.state.Running() { // the barrier reports the first write of the Lua code that follows
+		return
+	}
+	u := &vm.run.used
+	u.wrote = true
+	var author *lua.CodeWatch
+	expose(u.others...)
+	switch {
+	case u.entry == nil:
+	case len(u.others) > 0 || u.debugged:
+		expose(u.entry)
+	default:
+		expose(u.entry.requires...)
+		author = u.entry.watch
+	}
+	vm.state.SetAuthor(author)
 }
 
 func expose(libs ...*library) {
 	for _, lib := range libs {
 		if !lib.exposed {
-			lib.exposed = true
 			expose(lib.requires...)
+			lib.watch.Expose()
+			lib.exposed = true
 		}
 	}
 }
@@ -104,7 +128,7 @@ func (vm *interpreter) watchExports(lib *library, roots []lua.Value) {
 func (lib *library) storedCode() string {
 	all := lib.withRequired()
 	// A library may have copied such code from one that it requires.
-	if lib.loadedWith == "" && slices.ContainsFunc(all, func(l *library) bool { return l.exposed && l.watch != nil }) {
+	if lib.loadedWith == "" && slices.ContainsFunc(all, func(l *library) bool { return l.watch.Exposed() }) {
 		for _, other := range slices.Backward(all) {
 			if other.watch.Found() {
 				return other.name

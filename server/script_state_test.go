@@ -153,6 +153,55 @@ func TestLibraryMayStoreAnyFunctionUntilOthersWrite(t *testing.T) {
 	w.expect("FCALL label 0", `"is none"`)
 }
 
+// counter writes only to its own variable, before or after settings is configured.
+func TestOneLibrarysCallsDoNotBreakAnothersCallbacks(t *testing.T) {
+	const settings = `#!lua name=settings
+		local current
+		local function shout(s) return s:upper() end
+		redis.register_function('configure', function() current = {format = FORMAT} return 1 end)
+		redis.export{shout = shout, format = function(s) return current.format(s) end}`
+	const counter = `#!lua name=counter
+		local settings, n = redis.require('settings'), 0
+		redis.register_function('count', function() n = n + 1 return 1 end)`
+	const orders = `#!lua name=orders
+		local settings = redis.require('settings')
+		local function note(kind) return function() return redis.call('SET', kind, settings.format(kind)) end end
+		redis.register_trigger{name = 'trigger', prefix = 'order:', callback = note('trigger')}
+		local timer = redis.register_timer{name = 'timer', callback = note('timer')}
+		redis.register_function('schedule', function() timer.after('later', 0) return 1 end)
+		redis.register_function{function_name = 'owned', flags = {'run-as-owner'}, callback = note('function')}
+		redis.register_command{name = 'orders.owned', flags = {'run-as-owner'}, callback = note('command')}`
+	for _, format := range []string{"string.upper", "shout", "redis.require('text').upper"} {
+		for _, calls := range []string{"configure use count use", "configure count use", "count configure use", "configure count configure use",
+			"configure count reload use", "configure use count configure count use"} {
+			t.Run(format+"/"+calls, func(t *testing.T) {
+				w := newWire(t, startServer(t, nil).Dial())
+				for _, source := range []string{"#!lua name=text\nredis.export{upper = function(s) return s:upper() end}",
+					strings.Replace(settings, "FORMAT", format, 1), counter, orders} {
+					w.load(source)
+				}
+				for call := range strings.FieldsSeq(calls) {
+					switch call {
+					case "reload":
+						w.load(orders + " ")
+					case "use":
+						w.expect("SET order:1 new", "OK")
+						w.expect("FCALL owned 0", "OK")
+						w.expect("orders.owned", "OK")
+						w.expect("FCALL schedule 0", "1")
+						w.untilContains("TIMER", "GET timer", 1)
+						for _, kind := range []string{"trigger", "timer", "function", "command"} {
+							w.expect("GETDEL "+kind, `"`+strings.ToUpper(kind)+`"`)
+						}
+					default:
+						w.expect("FCALL "+call+" 0", "1")
+					}
+				}
+			})
+		}
+	}
+}
+
 func TestEveryWayToStoreCodeIsNoticed(t *testing.T) {
 	const plant = "redis.require('store').put('hook', function() end) "
 	for name, c := range map[string]struct{ code, call string }{

@@ -30,6 +30,7 @@ type counter struct {
 	// visit what a count would skip.
 	seen           map[unsafe.Pointer]bool
 	reached        func(p unsafe.Pointer) // replaces enqueue during references
+	key            Value                  // of the hash node whose value is being reached; otherwise nil
 	skipsVariables bool                   // see Changeable
 	skipsOldState  bool                   // see newLoadWalk
 	done           bool                   // ends a visit early
@@ -239,7 +240,9 @@ func (c *counter) scan(sp span) {
 	for i := range sp.nodes {
 		n := &sp.nodes[i]
 		c.reference(n.key, sp.weak&weakKeys != 0)
+		c.key = n.key
 		c.reference(n.val, sp.weak&weakValues != 0)
+		c.key = Nil
 		c.turn()
 	}
 }

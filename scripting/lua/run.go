@@ -34,6 +34,9 @@ func (s *State) BeginRun(b *Budget) {
 	s.begun = true
 }
 
+// Running reports whether Lua code is running.
+func (s *State) Running() bool { return s.running }
+
 // InRun calls f where it can be suspended and can stop the run: at once if Lua code is running, otherwise before that of the next run.
 func (s *State) InRun(f func()) {
 	if s.running {

@@ -19,7 +19,7 @@ import (
 
 // A CodeWatch finds out whether a caller of a library's exports may have stored code where these reach it. Code is a function,
 // coroutine or userdata. That includes the exported functions and those that they create, which a caller could make run with values of
-// its choice.
+// its choice. It excludes pure functions, and what the library has stored itself (author.go).
 type CodeWatch struct {
 	state   *State
 	source  *Proto
@@ -32,6 +32,8 @@ type CodeWatch struct {
 	objects map[unsafe.Pointer]bool
 	edges   map[edge]bool
 	public  map[*Proto]bool // of the functions that the exports reached
+
+	authorship
 }
 
 type edge struct{ from, to unsafe.Pointer }
@@ -42,6 +44,8 @@ type region struct {
 	watch *CodeWatch
 	needs []*region
 	live  bool
+	// private says that the inspection began at all entry points of the library, and not only at its exports.
+	private bool
 	// foreign says that a watch which does not trust this one depends on it. The barrier then cannot speak for both.
 	foreign bool
 	// volatile says that some of it can change without a barrier, such as the registers of a coroutine. It is then valid only
@@ -60,6 +64,8 @@ const minRegionCost = 1 << 12
 type regions struct {
 	newest stamp
 	byID   map[stamp]*region
+	author *CodeWatch              // may be nil
+	pure   map[unsafe.Pointer]bool // see pureFunctions; nil before the first watch
 }
 
 // retire ends the region that a stamp names, if there is one.
@@ -81,7 +87,10 @@ func (r *region) valid(s *State) bool {
 func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, roots ...Value) *CodeWatch {
 	w := &CodeWatch{state: s, source: source, exports: exports,
 		objects: map[unsafe.Pointer]bool{}, edges: map[edge]bool{}, public: map[*Proto]bool{}}
-	w.trusted = append([]*CodeWatch{w}, required...)
+	w.trusted, w.roots = append([]*CodeWatch{w}, required...), append([]Value{exports}, roots...)
+	if s.regions.pure == nil {
+		s.regions.pure = s.findPureFunctions()
+	}
 	walk := s.newLoadWalk()
 	c := counter{s: s, seen: w.objects, skipsOldState: walk.skipsOldState}
 	record := func(p unsafe.Pointer) {
@@ -103,38 +112,72 @@ func (s *State) WatchCode(source *Proto, exports Value, required []*CodeWatch, r
 
 // Release must be called when the library is removed. The watch remains usable. w may be nil.
 func (w *CodeWatch) Release() {
-	if w != nil && w.region != nil {
+	if w != nil {
+		w.retireRegion()
+		w.released = w.state.regions.author == w
+	}
+}
+
+func (w *CodeWatch) retireRegion() {
+	if w.region != nil {
 		w.state.regions.retire(w.region.id)
 		w.region = nil
 	}
 }
 
-// Found reports whether there is such code now. It may have to visit all that the exports reach, so it can suspend or stop the run.
+// Found reports whether there is such code now. It may have to visit all that the library reaches, so it can suspend or stop the run.
 // A nil CodeWatch finds nothing.
 func (w *CodeWatch) Found() bool {
 	if w == nil {
 		return false
 	}
+	w.Expose()
+	if author := w.state.regions.author; author != nil && slices.Contains(w.trusted, author) {
+		author.recordOwnCode()
+	}
+	found := w.found()
+	if !found {
+		w.region.spent, w.unasked = 0, 0
+	}
+	return found
+}
+
+// found is Found for an exposed library, while neither it nor one that it requires is the author.
+func (w *CodeWatch) found() bool {
 	s := w.state
 	if w.region.valid(s) {
-		w.region.spent = 0
 		return false
 	}
-	if w.foundAt == 1+s.barrier.writes && !s.barrierOpen() {
+	writes := s.barrier.writes
+	if w.foundAt == 1+writes && !s.barrierOpen() {
 		return true
 	}
-	w.Release()
+	if !w.inspect([]Value{w.exports}, nil) {
+		w.foundAt = 1 + writes
+		return true
+	}
+	return false
+}
+
+// inspect replaces the region by one of all that the roots reach. It returns false if there is a caller's code. If own is not nil, all
+// code is the library's, and is recorded there.
+func (w *CodeWatch) inspect(roots []Value, own map[slot]bool) bool {
+	s := w.state
+	w.retireRegion()
 	s.regions.newest += regionStep
 	r := &region{id: s.regions.newest, watch: w, volatile: s.suspended > 0, clean: s.barrier.writes}
-	in, before := inspection{region: r, whole: true}, s.visits
-	in.reach(w.exports.p)
-	if s.unmetered(in.run); in.failed {
-		w.foundAt = 1 + r.clean
-		return true
+	in, before := inspection{region: r, whole: true, own: own}, s.visits
+	for _, v := range roots {
+		if refersToMore(v) {
+			in.reach(v.p)
+		}
 	}
-	w.Release() // that of a run during a suspension
+	if s.unmetered(in.run); in.failed {
+		return false
+	}
+	w.retireRegion() // that of a run during a suspension
 	r.live, r.size, w.region, s.regions.byID[r.id] = true, s.visits-before, r, r
-	return false
+	return true
 }
 
 // watchStore precedes the storing of key and v in a watched object. from is the object that will refer to them.
@@ -149,8 +192,8 @@ func (s *State) watchStore(object *stamp, from unsafe.Pointer, key, v Value) {
 	if r.live && (refersToMore(key) || refersToMore(v)) {
 		r.live = false // the run may be stopped half way
 		in := inspection{region: r, failed: r.foreign}
-		in.follow(from, key)
-		in.follow(from, v)
+		in.follow(from, Nil, key)
+		in.follow(from, key, v)
 		in.run()
 		r.live = !in.failed && s.regions.byID[r.id] == r
 		r.size += in.claimed
@@ -167,7 +210,8 @@ func refersToMore(v Value) bool { return tagTable <= v.n && v.n <= tagThread }
 // An inspection checks the references of the objects that it reaches, and claims them for a region.
 type inspection struct {
 	*region
-	whole   bool // it begins at the exports; otherwise at a stored value, and it leaves the hard cases to a whole one
+	whole   bool          // it begins at entry points; otherwise at a stored value, and it leaves the hard cases to a whole one
+	own     map[slot]bool // see CodeWatch.inspect
 	failed  bool
 	claimed int64 // the visits of the objects that it has claimed
 	todo    []unsafe.Pointer
@@ -178,7 +222,7 @@ func (in *inspection) run() {
 	s := in.watch.state
 	c := counter{s: s, seen: in.watch.objects}
 	var from unsafe.Pointer
-	check := func(to unsafe.Pointer) { in.check(edge{from, to}) }
+	check := func(to unsafe.Pointer) { in.check(edge{from, to}, c.key) }
 	for len(in.todo) > 0 && !in.failed {
 		from, in.todo = in.todo[len(in.todo)-1], in.todo[:len(in.todo)-1]
 		before := s.visits
@@ -190,16 +234,30 @@ func (in *inspection) run() {
 	}
 }
 
-func (in *inspection) follow(from unsafe.Pointer, v Value) {
+func (in *inspection) follow(from unsafe.Pointer, key, v Value) {
 	if refersToMore(v) {
-		in.check(edge{from, v.p})
+		in.check(edge{from, v.p}, key)
 	}
 }
 
-func (in *inspection) check(e edge) {
+// check inspects a reference. key is its key in a table, or nil.
+func (in *inspection) check(e edge, key Value) {
 	if !slices.ContainsFunc(in.watch.trusted, func(lib *CodeWatch) bool { return lib.accepts(e) }) {
-		in.failed = true
-	} else if !in.failed {
+		at := slot{edge: e}
+		if key.IsString() {
+			at.field = key.Str()
+		}
+		switch {
+		case in.own != nil:
+			in.own[at] = true
+		case in.watch.own[at]:
+		case !in.whole: // a library that it requires may drop its record, so the author needs one of its own
+			in.failed = true
+		case !slices.ContainsFunc(in.watch.trusted, func(lib *CodeWatch) bool { return lib.own[at] }):
+			in.failed = true
+		}
+	}
+	if !in.failed {
 		in.reach(e.to)
 	}
 }
@@ -215,6 +273,7 @@ func (in *inspection) reach(p unsafe.Pointer) {
 	case tagFunction:
 		f := (*closure)(p)
 		in.unseenWrites(f.envKept)
+		in.failed = in.failed || f.envKept && in.own != nil // setfenv passes no barrier, so any run may have called it
 		for i := range int(f.nup) {
 			u := f.upvalue(i)
 			in.unseenWrites(u.v != &u.closed)
@@ -274,13 +333,14 @@ func (r *region) dependOn(other *region) {
 	}
 }
 
-// accepts reports whether a reference leads to data, or to code that the library itself has put there.
+// accepts reports whether a reference leads to data, to a pure function, or to code that the library's source shows to be its own.
 func (w *CodeWatch) accepts(e edge) bool {
 	kind, captured := (*header)(e.to).kind, (*header)(e.from).kind == tagFunction
 	if kind == tagTable { // the walk continues in it, unless it is the table of globals, which every function has
 		return e.to != unsafe.Pointer(w.state.globals) || captured || w.edges[e]
 	}
-	return w.edges[e] || captured && w.objects[e.to] || kind == tagFunction && w.private((*closure)(e.to).p)
+	return w.edges[e] || captured && w.objects[e.to] || w.state.regions.pure[e.to] ||
+		kind == tagFunction && w.private((*closure)(e.to).p)
 }
 
 // private reports whether p is part of the library's source, and outside of all functions that the exports reached.

@@ -20,6 +20,7 @@ func watchedLibrary(t *testing.T, s *State, name, source string, required ...*Co
 		s.SetGlobal(name, c.Arg(1))
 		s.SetGlobal(name+"_own", c.Arg(2))
 		w = s.WatchCode(p, c.Arg(1), required, c.Arg(1), c.Arg(2))
+		w.Expose()
 	}); e != nil {
 		t.Fatal(e)
 	}
@@ -63,7 +64,7 @@ func TestWatchAgreesWithAWalk(t *testing.T) {
 		var log []string
 		for range 120 {
 			value := pick("nil", "nil", "nil", "'text'", "{}", "{{}, {}}", table(), table(), "{"+table()+"}",
-				pick("function() end", "{{type}}", "a.get", "_G", "open()", "own("+library()+"_own)", "own(a_own)", "own(a_own)"))
+				pick("function() end", "{{pcall}}", "{type}", "a.get", "_G", "open()", "own("+library()+"_own)", "own(a_own)", "own(a_own)"))
 			statement := pick("$t[1] = $v", "$t[1] = $v", "$t[2] = $v", "rawset($t, 1, $v)", "table.insert($t, 1, $v)", "table.remove($t, 1)",
 				library()+".set($v)", "setmetatable($t, T($v))", "setmetatable($t, nil)", "stash[1] = $t", "stash[2] = $t",
 				"local t = $t for k in pairs(t) do t[k] = nil end", "if stash.set then stash.set($v) end", "local t, v = $t, $v t[v or 1] = 1",
@@ -132,7 +133,7 @@ func TestStoppedInspectionTrustsNothing(t *testing.T) {
 	w := watchedLibrary(t, s, "lib", fmt.Sprintf(sharingLibrary, "nil"))
 	answer(s, "lib.set(1)")
 	s.SetGlobal("big", s.NewTable(0, 0).value())
-	answer(s, "big[1] = {{print = type}} for i = 2, 20000 do big[i] = {} end")
+	answer(s, "big[1] = {{print = pcall}} for i = 2, 20000 do big[i] = {} end")
 	if w.Found() {
 		t.Fatal("code is found before it is stored")
 	}
