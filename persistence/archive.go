@@ -5,11 +5,13 @@ package persistence
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/persistence/rowbatch"
+	"github.com/evald/evald/persistence/wal"
 )
 
 // timeRow ends the rows of every turn. Its value begins with the server time, u64.
@@ -27,6 +29,9 @@ type Tap interface {
 	Begin(at Position, origin uint64)
 	// Add takes a commit. Numbers rise, but may skip. rows may be empty, and are valid only during the call.
 	Add(number uint64, rows []byte)
+	// Needed returns the oldest commit that the WAL or Raft log should keep, so that a start after a crash can give the tap all that it
+	// holds now. Any goroutine may call it after Begin.
+	Needed() uint64
 }
 
 // BeginTap tells tap the position of the tables, which must not be taking commits.
@@ -51,16 +56,46 @@ func (t *Tables) position() (at Position, err error) {
 	return at, err
 }
 
-// openTap runs before the WAL is replayed. The replay gives the tap its commits, since a crash may have kept them from the archive.
-func (s *Store) openTap() error {
-	if s.opts.Tap == nil {
+// openTap gives the tap the commits that are both in the WAL and in the tables, since a crash may have kept them from the archive. The
+// replay of the WAL then gives it the others.
+func (s *Store) openTap(found logContents) error {
+	tap := s.opts.Tap
+	if tap == nil {
 		return nil
 	}
+	begun := false
+	if found.log != nil {
+		var d deltas
+		err := found.log.Rewind(func(r wal.Record) error {
+			switch rows, err := d.decode(r.Data, func([]byte) ([]byte, error) { return nil, errBadDelta }); {
+			case err != nil: // the base of an old format's delta has been overwritten
+				begun = false
+			case begun:
+				tap.Add(r.At.Number, rows)
+			case CommitTime(rows) != 0:
+				tap.Begin(Position{r.At.Number, CommitTime(rows)}, s.salt)
+				begun = true
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("read the WAL in %s: %w", s.dir, reason(err))
+		}
+	}
 	at, err := s.position()
-	if err == nil {
-		s.opts.Tap.Begin(at, s.salt)
+	if err == nil && !begun {
+		tap.Begin(at, s.salt)
 	}
 	return err
+}
+
+// tapNeeds returns the oldest commit that the WAL must keep for the tap. On a nearly full disk that is none, because writes never wait
+// for the archive.
+func (s *Store) tapNeeds() uint64 {
+	if s.opts.Tap == nil || s.headroom() < 2*s.opts.LogBytes {
+		return math.MaxUint64
+	}
+	return s.opts.Tap.Needed()
 }
 
 func (s *Store) tap(number uint64, batch []byte) {

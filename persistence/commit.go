@@ -67,6 +67,9 @@ func (s *Store) start() {
 		s.done.Go(func() { s.recycle(newest) })
 	}
 	s.wal.writeBack, s.beforeFlush = make(signal, 1), s.wal.SyncRotation
+	if s.opts.Tap != nil { // or a power failure could leave commits in the tables alone, from where the archive cannot get them
+		s.beforeFlush = s.wal.Sync
+	}
 	s.done.Go(s.writeBackLoop)
 	s.Tables.start(s.tick)
 	s.run.Go(s.commits)
@@ -358,7 +361,7 @@ func (s *Store) tick(n int) {
 		s.syncLog()
 	}
 	s.seal()
-	s.must("release the WAL", s.wal.Release(0))
+	s.must("release the WAL", s.releaseLog(0))
 }
 
 // seal appends an empty commit to an idle WAL. Each record says up to which earlier one the WAL was synced, so corruption of the last

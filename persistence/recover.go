@@ -142,7 +142,7 @@ func (s *Store) openLog(found logContents) error {
 	if s.unflushed.rows != nil {
 		first = found.first
 	}
-	if err := errors.Join(found.log.Open(), found.log.Release(first)); err != nil {
+	if err := errors.Join(found.log.Open(), s.releaseLog(first)); err != nil {
 		return fmt.Errorf("open the WAL in %s: %w", s.dir, reason(err))
 	}
 	return nil

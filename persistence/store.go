@@ -161,7 +161,7 @@ func (s *Store) open() error {
 	if err := s.checkFormat(); err != nil {
 		return err
 	}
-	if err := s.openTap(); err != nil {
+	if err := s.openTap(found); err != nil {
 		return err
 	}
 	if err := s.recoverLog(found); err != nil || s.replica || s.version == rowVersion {

@@ -3,6 +3,7 @@ package persistence
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -15,7 +16,8 @@ import (
 // The write-ahead log (WAL) of a single server; package wal has the files. It keeps the rows of a commit until they are flushed.
 // Pebble's own WAL is disabled. A row that changes again and again costs WAL space each time, but only one entry in the write buffer.
 //
-// Commits are numbered. Each flush stores the number of its newest commit, so a start replays only later ones.
+// Commits are numbered. Each flush stores the number of its newest commit, so a start replays only later ones. With an archive, the WAL
+// also keeps the flushed commits that are not uploaded yet (archive.go).
 
 // slowSync is how long a sync or a write may take before the log says so.
 const slowSync = 5 * time.Second
@@ -31,6 +33,9 @@ type storeLog struct {
 	slow      *time.Timer                // logs a slow write
 	grown     atomic.Int64               // bytes appended since writeBack was sent
 	writeBack signal
+
+	releasing  sync.Mutex
+	releasable uint64 // the records before it are released as soon as the tap allows it
 
 	newest uint64 // record at the last call of seal, which alone uses it
 	sealed uint64 // record that seal has written last, or that was there at the start
@@ -58,8 +63,19 @@ func (s *Store) createLog(first uint64) error {
 // recycle waits until the commits up to last are flushed, and then releases their part of the WAL.
 func (s *Store) recycle(last uint64) {
 	if s.Persist(last) {
-		s.must("release the WAL", s.wal.Release(last+1))
+		s.must("release the WAL", s.releaseLog(last+1))
 	}
+}
+
+// releaseLog notes that the tables have the commits before first. It releases the flushed commits that the tap does not need, so it must
+// be repeated as the archive catches up. Any goroutine may call it.
+func (s *Store) releaseLog(first uint64) error {
+	w := &s.wal
+	w.releasing.Lock()
+	w.releasable = max(w.releasable, first)
+	first = w.releasable
+	w.releasing.Unlock()
+	return w.Release(min(first, s.tapNeeds()))
 }
 
 // append gives a commit to the operating system and returns its number.

@@ -175,8 +175,12 @@ func (n *Node) releases() {
 		// The tables can be ahead of the Raft library, which reads what it takes for unapplied before an election.
 		most, followers, retained := min(done, n.core.applied), n.core.needed(), n.core.retained()
 		n.unlock()
-		if retained >= most || !n.logFits() {
+		fits := n.logFits()
+		if retained >= most || !fits {
 			retained = most
+		}
+		if n.o.Tap != nil && fits { // the archive counts as a follower
+			followers = min(followers, max(n.o.Tap.Needed(), 1)-1)
 		}
 		n.must("release the WAL", n.log.Release(retained, followers))
 	}

@@ -3,6 +3,7 @@ package replica
 // When a node gives up entries of its log.
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,7 +22,12 @@ var twoMembers = members{Version: membersVersion, Voters: []uint64{1, 2},
 
 // longLog returns a log of many files, whose entries are all committed, as a start finds it beside tables that end at index.
 func longLog(t *testing.T, fs vfs.FS, index uint64) *raftlog.Log {
-	o := raftlog.Options{FS: fs, Dir: "log", ID: 1, New: true, FileBytes: 4 << 10, KeepBytes: 4 << 10, Index: 1, Term: 1,
+	return longLogKeeping(t, fs, index, 4<<10)
+}
+
+// longLogKeeping is longLog with so many bytes for slow followers.
+func longLogKeeping(t *testing.T, fs vfs.FS, index uint64, keep int64) *raftlog.Log {
+	o := raftlog.Options{FS: fs, Dir: "log", ID: 1, New: true, FileBytes: 4 << 10, KeepBytes: keep, Index: 1, Term: 1,
 		Members: twoMembers.conf()}
 	log, err := raftlog.Open(o)
 	for i := uint64(2); i <= lastLogged && err == nil; i++ {
@@ -56,6 +62,36 @@ func TestLogIsReleasedOnAFullDisk(t *testing.T) {
 		time.Sleep(testwait.Virtual(10 * time.Second))
 		if after, _ := fs.List("log"); len(after) > len(before)/4 {
 			t.Errorf("the tables have every entry, and the log still has %d of %d files", len(after), len(before))
+		}
+	})
+}
+
+// holdingTap needs the entries from some index on.
+type holdingTap struct {
+	tapStart
+	needed atomic.Uint64
+}
+
+func (h *holdingTap) Needed() uint64 { return h.needed.Load() }
+
+func TestLogKeepsWhatTheArchiveLacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, tap := longLogKeeping(t, vfs.NewMem(), lastLogged, 1<<20), new(holdingTap)
+		tables := &memoryTables{index: lastLogged, term: 1, members: twoMembers.row()}
+		n, err := Open(Options{ID: 1, Log: log, Tables: tables, Transport: alone{}, Tap: tap})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		n.lock()
+		n.core.setLastApplied(lastLogged) // the server needs no entry
+		n.unlock()
+		for _, needed := range []uint64{2, 500, 1500} {
+			tap.needed.Store(needed)
+			time.Sleep(testwait.Virtual(5 * time.Minute))
+			if first, _ := log.FirstIndex(); first != needed {
+				t.Errorf("the log begins at entry %d, want %d", first, needed)
+			}
 		}
 	})
 }

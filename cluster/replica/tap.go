@@ -9,7 +9,7 @@ import (
 	"github.com/evald/evald/persistence/raftlog"
 )
 
-// beginTap starts tap before the position of the tables, with the newest entries of the log that they already have. A crash may have
+// beginTap starts tap before the position of the tables, with the entries of the log that they already have. A crash may have
 // kept those from the archive, and the other nodes will not write them if this one is elected.
 func beginTap(tap persistence.Tap, t *persistence.Tables, log *raftlog.Log) error {
 	var tables tapStart
@@ -27,10 +27,15 @@ type tapStart struct {
 
 func (s *tapStart) Begin(at persistence.Position, origin uint64) { s.at, s.origin = at, origin }
 func (s *tapStart) Add(uint64, []byte)                           {}
+func (s *tapStart) Needed() uint64                               { return 0 }
 
 func rewindTap(tap persistence.Tap, tables tapStart, log *raftlog.Log) error {
+	first, err := log.FirstIndex()
+	if err != nil {
+		return err
+	}
 	whole, begun := false, false
-	err := eachBatch(log, log.Tail(), tables.at.Number, func(e *raftpb.Entry, rows []byte) {
+	err = eachBatch(log, first, tables.at.Number, func(e *raftpb.Entry, rows []byte) {
 		switch {
 		case begun:
 			tap.Add(e.GetIndex(), rows)

@@ -30,6 +30,8 @@ func (r *recordingTap) Add(number uint64, rows []byte) {
 	*r = append(*r, tapped{at, slices.Clone(rows)})
 }
 
+func (*recordingTap) Needed() uint64 { return 0 }
+
 // randomLog fills a log with empty entries and batches of one to several parts, and returns the commits as a tap would get them.
 func randomLog(t *testing.T, r *rand.Rand, o raftlog.Options) (*raftlog.Log, recordingTap) {
 	log, err := raftlog.Open(o)
@@ -82,16 +84,9 @@ func TestTapBeginsInTheLog(t *testing.T) {
 		if want[0].rows = nil; !slices.EqualFunc(got, want, func(a, b tapped) bool { return a.at == b.at && bytes.Equal(a.rows, b.rows) }) {
 			t.Fatalf("seed %d: from %v the tap has other commits than those from %v to %v", seed, got[0].at, want[0].at, tables)
 		}
-		left = slices.DeleteFunc(left, func(c tapped) bool { return c.rows == nil || c.at.Number < log.Tail() })
+		left = slices.DeleteFunc(left, func(c tapped) bool { return c.rows == nil })
 		if len(left) > 1 || len(all) > 20 && len(got) < 5 {
-			t.Fatalf("seed %d: the tap has %d commits, and lacks %d of the log's newest files", seed, len(got)-1, len(left))
-		}
-		size := 0
-		for _, c := range got {
-			size += len(c.rows)
-		}
-		if size > 2*fileBytes {
-			t.Fatalf("seed %d: the tap has %d bytes, more than two files", seed, size)
+			t.Fatalf("seed %d: the tap has %d commits, and lacks %d of the log", seed, len(got)-1, len(left))
 		}
 	}
 }

@@ -35,6 +35,15 @@ type chunk struct {
 	data  []byte // commits as in a segment
 	rows  []byte // of the newest commit in it that has any
 	ended time.Time
+
+	// The numbers of the two newest commits with rows, before the chunk and at its end. The older one is 0 if it is unknown.
+	timedBefore, timed [2]uint64
+}
+
+// chunkAt returns an empty chunk that follows a position.
+func chunkAt(at persistence.Position) chunk {
+	timed := [2]uint64{0, at.Number}
+	return chunk{after: at, last: at.Number, timedBefore: timed, timed: timed}
 }
 
 func (c *chunk) end() persistence.Position {
@@ -57,7 +66,7 @@ func (b *buffer) segmentSize() int { return min(segmentBytes, b.limit/4) }
 func (b *buffer) Begin(at persistence.Position, origin uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.origin, b.chunks, b.bytes = origin, []chunk{{after: at, last: at.Number}}, 0
+	b.origin, b.chunks, b.bytes = origin, []chunk{chunkAt(at)}, 0
 }
 
 // Add implements persistence.Tap.
@@ -73,15 +82,24 @@ func (b *buffer) Add(number uint64, rows []byte) {
 	}
 	c.data, c.last = appendCommit(c.data, number, rows), number
 	if rows != nil {
-		c.rows = c.data[len(c.data)-len(rows):]
+		c.rows, c.timed = c.data[len(c.data)-len(rows):], [2]uint64{c.timed[1], number}
 	}
+}
+
+// Needed implements persistence.Tap. A start takes the time of its position from a commit with rows, so the log must also keep the last
+// one before the buffer. In a Raft log that may have several entries, which begin after the commit before it.
+func (b *buffer) Needed() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.chunks[0].timedBefore[0]
 }
 
 // grow begins a chunk. The largest one does not count against the limit, so that a commit of any size can be archived.
 func (b *buffer) grow(size int) *chunk {
 	old := &b.chunks[len(b.chunks)-1]
 	old.ended = time.Now()
-	b.chunks = append(b.chunks, chunk{after: old.end(), last: old.last, data: make([]byte, 0, size)})
+	b.chunks = append(b.chunks, chunk{after: old.end(), last: old.last, data: make([]byte, 0, size),
+		timedBefore: old.timed, timed: old.timed})
 	b.bytes += size
 	if b.added += size; b.added >= b.segmentSize() {
 		b.added = 0

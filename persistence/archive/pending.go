@@ -1,7 +1,7 @@
 package archive
 
-// Commits that a shutdown could not archive. A clean shutdown empties the WAL, so they wait in a file of the data directory, from which
-// the next start fills the buffer. The file is a list of sealed objects, each after its length as u64: a pendingHeader, and then commits.
+// Commits that a shutdown could not archive. The WAL has no events and may lack commits, so they wait in a file of the data directory, from
+// which the next start fills the buffer. The file is a list of sealed objects, each after its length as u64: a pendingHeader, then commits.
 
 import (
 	"encoding/binary"
@@ -92,6 +92,9 @@ func (t tap) Add(number uint64, rows []byte) {
 	}
 }
 
+// Needed implements persistence.Tap.
+func (t tap) Needed() uint64 { return t.a.commits.Needed() }
+
 // Begin implements persistence.Tap.
 func (t tap) Begin(at persistence.Position, origin uint64) {
 	a := t.a
@@ -127,7 +130,7 @@ func (t tap) Begin(at persistence.Position, origin uint64) {
 	earlier.grow(0) // so that all of them can be released
 	a.commits.mu.Lock()
 	a.commits.origin, a.commits.chunks, a.commits.bytes = origin, earlier.chunks, earlier.bytes
-	a.commits.chunks[len(earlier.chunks)-1] = chunk{after: at, last: at.Number}
+	a.commits.chunks[len(earlier.chunks)-1] = chunkAt(at)
 	a.commits.mu.Unlock()
 	for _, e := range header.Events {
 		a.Note(e)

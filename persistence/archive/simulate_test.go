@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -100,6 +101,9 @@ type node struct {
 	now     *int64
 	turn    uint64
 	commits []int64
+
+	logBytes    int64 // of a WAL file; 0: 4 MB
+	bufferBytes int   // 0: 1 MB
 }
 
 const second = int64(time.Second / time.Microsecond)
@@ -119,9 +123,9 @@ func (n *node) must(err error) {
 func (n *node) start(dir string) {
 	n.Archiver = &Archiver{wake: make(chan struct{}, 1), Options: Options{Bucket: n.bucket, Dir: dir, CheckpointEvery: 20 * time.Second,
 		Log: slog.New(slog.DiscardHandler)}}
-	n.Archiver.commits.limit, n.Archiver.commits.filled = 1<<20, func() {}
-	db, err := persistence.Open(persistence.Options{Dir: dir, Policy: persistence.No, BallastBytes: -1, SyncEvery: -1, LogBytes: 4 << 20,
-		Tap: n.Tap()})
+	n.Archiver.commits.limit, n.Archiver.commits.filled = cmp.Or(n.bufferBytes, 1<<20), func() {}
+	db, err := persistence.Open(persistence.Options{Dir: dir, Policy: persistence.No, BallastBytes: -1, SyncEvery: -1,
+		LogBytes: cmp.Or(n.logBytes, 4<<20), Tap: n.Tap()})
 	n.must(err)
 	n.db, n.w, n.turn = db, nil, 0
 	n.Cleanup(sync.OnceFunc(func() {

@@ -298,14 +298,6 @@ func (l *Log) Full() uint64 {
 	return l.before.index + uint64(n)
 }
 
-// Tail returns the first entry of the newest files that together have at most twice FileBytes.
-func (l *Log) Tail() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := sort.Search(len(l.places), func(i int) bool { return l.wal.Since(l.places[i]) <= 2*l.o.FileBytes })
-	return l.before.index + uint64(n) + 1
-}
-
 // Release drops entries that nobody needs: the tables have them on disk up to the index tables, and so have all live
 // followers up to the index followers. A slow follower is waited for while the log is not larger than KeepBytes.
 func (l *Log) Release(tables, followers uint64) error {

@@ -64,6 +64,7 @@ type Log struct {
 	files   []*file // in the order of their records. The last is written to
 	highest int     // number of a file so far
 	torn    []run   // Recover has found them behind a gap; Open erases them
+	earlier []run   // Recover has found them before its first record, and no record says that they are released: see Rewind
 	buf     []byte
 	zeros   []byte
 	err     error // of a write or a sync: after it nothing is true any more

@@ -82,6 +82,32 @@ func (l *Log) Recover(first uint64, f func(Record) error) error {
 	l.number, l.first, l.unneeded = next-1, first, min(first, newest)
 	l.released.Store(first)
 	l.arrange(goesOn)
+	l.earlier = runsBefore(runs, max(most.first, 1), first)
+	return nil
+}
+
+// runsBefore returns the parts of the sorted runs that lead to the record end without a gap, from the record oldest on at most.
+func runsBefore(runs []run, oldest, end uint64) (list []run) {
+	for _, r := range slices.Backward(runs) {
+		if oldest < end && r.first < end && r.last+1 >= end {
+			r.first, r.last = max(r.first, oldest), end-1
+			list, end = append(list, r), r.first
+		}
+	}
+	slices.Reverse(list)
+	return list
+}
+
+// Rewind calls f for the records that Recover has skipped although they were never released, in order, and keeps them until they are.
+// It begins after the last one that is missing or corrupt. It must be called between Recover and Open.
+func (l *Log) Rewind(f func(Record) error) error {
+	for _, r := range l.earlier {
+		if err := l.deliver(r, r.first, f); err != nil {
+			return err
+		}
+		l.first, l.unneeded = min(l.first, r.first), min(l.unneeded, r.first)
+	}
+	l.released.Store(l.first)
 	return nil
 }
 
@@ -141,8 +167,9 @@ func (l *Log) missingFile(runs []run) error {
 // deliver calls f for the records of a run from number first on.
 func (l *Log) deliver(r run, first uint64, f func(Record) error) error {
 	var err error
+	last := r.last
 	read := l.stream(r.file.id, r.from, r.to, func(r Record, _ stamps) {
-		if err == nil && r.At.Number >= first && r.Kind != Next {
+		if err == nil && first <= r.At.Number && r.At.Number <= last && r.Kind != Next {
 			r.Data = bytes.Clone(r.Data)
 			err = f(r)
 		}
@@ -231,6 +258,6 @@ func (l *Log) Open() error {
 			return err
 		}
 	}
-	l.torn = nil
+	l.torn, l.earlier = nil, nil
 	return l.syncFiles(l.unsyncedFull(), l.active(), l.number) // a killed process may have left records that were never synced
 }

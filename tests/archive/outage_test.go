@@ -57,6 +57,38 @@ func TestArchiveLeavesRoomForTheStore(t *testing.T) {
 	})
 }
 
+// Each command flushes the write buffer, so no start replays the commits before it.
+func TestKillAfterAFlushLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"SAVE", "BGSAVE", "BACKUP"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bin, bucket, dir := build(t), s3mock.Start(t, 1), t.TempDir()
+			settings := s3Settings(bucket.URL, "")
+			p := serve(t, bin, dir, settings...)
+			want(t, p.Addr, "OK", "SET", "a", "1")
+			archived(t, p.Addr)
+			bucket.SetFaults(s3mock.Faults{Errors: 1})
+			want(t, p.Addr, "OK", "SET", "b", "2")
+			between := host.FormatTime(serverTime(t, p.Addr) + 1)
+			want(t, p.Addr, "OK", "SET", "c", "3")
+			if name == "BACKUP" {
+				proctest.Tool(t, bin, "", "backup", "--addr", p.Addr, "--to", t.TempDir()+"/backup")
+			} else {
+				want(t, p.Addr, "OK|started", name)
+				proctest.Await(t, "the save", func() bool { return info(p.Addr).Int("rdb_bgsave_in_progress") == 0 })
+			}
+			p.Kill()
+			bucket.SetFaults(s3mock.Faults{})
+			p = serve(t, bin, dir, settings...)
+			archived(t, p.Addr)
+			want(t, p.Addr, "archive_gaps:0", "INFO", "persistence")
+			proctest.Tool(t, bin, " 2 keys", "restore", "--from", "s3://backups/", "--config", writeConfig(t, settings), "--until", between,
+				"--dir", t.TempDir())
+		})
+	}
+}
+
 // The tables have the commits, so no start replays them, and no node has them in memory.
 func TestKilledGroupArchivesFromItsRaftLog(t *testing.T) {
 	t.Parallel()
