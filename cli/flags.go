@@ -44,18 +44,54 @@ func flagsFirst(commands []*cli.Command, args []string) []string {
 			at++
 			first = append(first, args[at])
 		}
+		for takesWords(command, word) && at+1 < len(args) && !endsWords(command, args[at+1]) {
+			at++
+			first[len(first)-1] += wordSeparator + args[at]
+		}
 	}
 	return append(first, rest...)
 }
 
-// takesValue reports whether the word after a flag is its value.
-func takesValue(command *cli.Command, word string) bool {
-	name := strings.TrimLeft(word, "-")
+// findFlag returns the flag that a word such as --addr or --addr=HOST:PORT names, or nil.
+func findFlag(command *cli.Command, word string) cli.Flag {
+	name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
 	for _, f := range command.Flags {
 		if slices.Contains(f.Names(), name) {
-			_, alone := f.(*cli.BoolFlag)
-			return !alone
+			return f
 		}
 	}
-	return false
+	return nil
+}
+
+// takesValue reports whether the word after a flag is its value.
+func takesValue(command *cli.Command, word string) bool {
+	f := findFlag(command, word)
+	_, alone := f.(*cli.BoolFlag)
+	return f != nil && !alone && !strings.Contains(word, "=")
+}
+
+// wordLists collects a repeated flag that takes all words up to the next flag, as those of redis-server do.
+type wordLists [][]string
+
+// wordSeparator joins those words, because the library gives a flag only one. No argument can contain it.
+const wordSeparator = "\x00"
+
+func (l *wordLists) Set(v string) error {
+	*l = append(*l, strings.Split(v, wordSeparator))
+	return nil
+}
+
+func (l *wordLists) String() string { return "" }
+
+func takesWords(command *cli.Command, word string) bool {
+	f, ok := findFlag(command, word).(*cli.GenericFlag)
+	if ok {
+		_, ok = f.Value.(*wordLists)
+	}
+	return ok
+}
+
+// endsWords reports whether a word is a flag, and not a value such as -1.
+func endsWords(command *cli.Command, word string) bool {
+	return strings.HasPrefix(word, "--") || strings.HasPrefix(word, "-") && findFlag(command, word) != nil
 }

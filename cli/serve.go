@@ -19,7 +19,8 @@ type ServeOptions struct {
 	Dir        string
 	ConfigFile string            // redis.conf syntax, "" for none
 	ConfigText string            // the same from standard input
-	Config     map[string]string // parameters by their redis.conf names; they win over the file
+	Includes   []string          // more files, which win over these two
+	Config     map[string]string // parameters by their redis.conf names; they win over the files
 	Arguments  [][]string        // more of them, each a name and its words; they win over the others
 	Unknown    []string          // EVALD_* variables that set nothing
 	AsRedis    bool              // the command line was one of redis-server's: Redis's defaults decide whether data are kept
@@ -42,6 +43,9 @@ func serveVariables() []string {
 		"EVALD_IN_MEMORY", "EVALD_CPUPROFILE", "EVALD_CLUSTER", "EVALD_SHARDS", "EVALD_JOIN"}
 }
 
+// DefaultDir is the data directory of `evald serve` without --config.
+const DefaultDir = "./data"
+
 // maxShards bounds the processes of one machine.
 const maxShards = 256
 
@@ -56,7 +60,7 @@ func (a *App) serveCommand() *cli.Command {
 				EnvVars: []string{"EVALD_ADDR"}},
 			&cli.StringFlag{Name: "unixsocket", Usage: "listen on a Unix socket at `PATH` too",
 				EnvVars: []string{"EVALD_UNIXSOCKET"}},
-			&cli.StringFlag{Name: "dir", Usage: "keep the data in `DIR`", Value: "./data",
+			&cli.StringFlag{Name: "dir", Usage: "keep the data in `DIR`", Value: DefaultDir,
 				EnvVars: []string{"EVALD_DIR"}},
 			&cli.StringFlag{Name: "appendfsync", Usage: "when to fsync writes: always (before the reply), everysec or no", DefaultText: "always",
 				EnvVars: []string{"EVALD_APPENDFSYNC"}},
@@ -75,6 +79,8 @@ func (a *App) serveCommand() *cli.Command {
 				EnvVars: []string{"EVALD_CONFIG"}},
 			&cli.StringFlag{Name: "cpuprofile", Usage: "write a CPU profile of the whole run to `FILE`, for go tool pprof", EnvVars: []string{"EVALD_CPUPROFILE"}},
 			&cli.GenericFlag{Name: "set", Usage: "set a parameter, `NAME=VALUE`; may repeat", Value: &assignments{}},
+			&cli.GenericFlag{Name: "include", Usage: "read more parameters from `FILE`, after --config; may repeat", Value: &assignments{}},
+			&cli.GenericFlag{Name: "loadmodule", Usage: "load the module `FILE [NAME VALUE ...]`; may repeat", Value: &wordLists{}},
 		},
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
@@ -92,7 +98,7 @@ func (a *App) serveCommand() *cli.Command {
 	}
 }
 
-// assignments collects --set NAME=VALUE. urfave's own string slices split at commas, which a value may contain.
+// assignments collects the values of a repeated flag. urfave's own string slices split at commas, which a value may contain.
 type assignments []string
 
 func (s *assignments) Set(v string) error { *s = append(*s, v); return nil }
@@ -127,6 +133,10 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 	o := ServeOptions{ConfigFile: c.String("config"), UnixSocket: c.String("unixsocket"), InMemory: c.Bool("in-memory"),
 		CPUProfile: c.String("cpuprofile"), Cluster: c.String("cluster"), Rejoin: c.Bool("rejoin")}
 	o.Config, o.Unknown = a.environment(serveVariables())
+	o.Includes = *c.Generic("include").(*assignments)
+	for _, words := range *c.Generic("loadmodule").(*wordLists) {
+		o.Arguments = append(o.Arguments, append([]string{"loadmodule"}, words...))
+	}
 	// The server's own default must not hide the value in its store.
 	if sync := c.String("appendfsync"); c.IsSet("appendfsync") {
 		if !slices.Contains([]string{"always", "everysec", "no"}, sync) {
@@ -148,7 +158,7 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 	// A flag's default must not hide what is set elsewhere.
 	given := func(flag string, parameters ...string) string {
 		isSet := func(name string) bool { _, ok := o.Config[name]; return ok }
-		if c.IsSet(flag) || o.ConfigFile == "" && !slices.ContainsFunc(parameters, isSet) {
+		if c.IsSet(flag) || o.ConfigFile == "" && len(o.Includes) == 0 && !slices.ContainsFunc(parameters, isSet) {
 			return c.String(flag)
 		}
 		return ""

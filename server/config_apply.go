@@ -169,6 +169,9 @@ func (o *Options) startSettings() (_ *config.Sources, bad error) {
 	option := func(name string, words ...string) {
 		bad = errors.Join(bad, sources.AddOption(config.Setting{Name: strings.ToLower(name), Words: words, Where: config.Option}))
 	}
+	for _, file := range o.Includes {
+		option("include", file)
+	}
 	for _, name := range sortedNames(o.Config) {
 		option(name, o.Config[name])
 	}

@@ -25,10 +25,11 @@ type Options struct {
 	UnixSocket string
 	Dir        string // where the data are; "" takes dir from the configuration
 
-	// The parameters come from five places. Each wins over those before it.
+	// The parameters come from six places. Each wins over those before it.
 	Defaults   [][]string        // other defaults than those of evald: a name and its words each
 	ConfigFile string            // in redis.conf syntax; CONFIG REWRITE writes it
 	ConfigText string            // in the same syntax, for example from standard input
+	Includes   []string          // more files, as named by "include" lines
 	Config     map[string]string // by their names
 	Arguments  [][]string        // of the command line: a name and its words each
 	read       *config.Sources   // all of these, once Parameters has read them

@@ -90,10 +90,12 @@ func localConsole(s cli.LocalServer, port int) (url string, stop func(), err err
 func serverOptions(o cli.ServeOptions) server.Options {
 	so := server.Options{
 		Addr: o.Addr, UnixSocket: o.UnixSocket, Dir: o.Dir, Loading: o.Loading,
-		ConfigFile: o.ConfigFile, ConfigText: o.ConfigText, Config: o.Config, Arguments: o.Arguments,
+		ConfigFile: o.ConfigFile, ConfigText: o.ConfigText, Includes: o.Includes, Config: o.Config, Arguments: o.Arguments,
 	}
 	if o.AsRedis {
 		so.Defaults = [][]string{{"appendonly", "no"}, {"bind", "*", "-::*"}}
+	} else if o.ConfigFile == "" && len(o.Includes) > 0 {
+		so.Defaults = [][]string{{"dir", cli.DefaultDir}}
 	}
 	return so
 }
