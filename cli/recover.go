@@ -39,6 +39,7 @@ type ShardRecovery struct {
 	// Archives has the entries of From that are archives. Each function restores its archive's stores into a new directory.
 	Archives  map[string]func(ctx context.Context, dir string) error
 	Until     time.Time // unless it is zero, directories that were written at or after it are refused
+	Catalog   string    // the entry of From to whose catalog all shards return, or "" for the newest
 	Unsharded bool      // also accept the data of an unsharded server or Raft group
 }
 

@@ -27,6 +27,7 @@ func (a *App) restoreCommand() *cli.Command {
 			repeatable("from", "a `SOURCE`: a backup, a stopped node's directory, or an archive (a path or s3://bucket/prefix); repeatable"),
 			&cli.StringFlag{Name: "dir", Usage: "the data `DIR` to create; it must not contain a store", Value: "./data"},
 			&cli.BoolFlag{Name: "drop-lost-shards", Usage: "with --addr: remove the lost shards and lose their keys, instead of rebuilding them"},
+			&cli.StringFlag{Name: "catalog-from", Usage: "return all shards to the users, libraries and parameters of this --from `SOURCE`"},
 		}, archiveFlags(), planFlags()),
 		Action: a.recoveryAction("restore", a.restore),
 	}
@@ -47,6 +48,10 @@ func (a *App) restore(c *cli.Context) error {
 		r.Dir = ""
 	} else if r.Dir == "" {
 		return errors.New("--dir is empty: name the data directory to create")
+	}
+	r.Catalog = c.String("catalog-from")
+	if r.Catalog != "" && !slices.Contains(r.From, r.Catalog) {
+		return fmt.Errorf("--catalog-from %s is not among the --from sources", r.Catalog)
 	}
 	archives, err := a.openArchives(c, r.From)
 	if err != nil {

@@ -20,8 +20,12 @@ type accounts struct {
 }
 
 func (ac *accounts) SharesUsers() bool { return ac.member.sharesUsers() }
-func (ac *accounts) Syncing() bool     { return ac.member.inCluster() && ac.member.view.Syncing }
 func (ac *accounts) RowChanged()       { ac.member.changesSettings() }
+
+func (ac *accounts) Syncing() bool {
+	m := ac.member
+	return m.inCluster() && m.view.Syncing || m.shards != nil && m.shards.CatchesUp()
+}
 
 func (ac *accounts) LoadOnShards(x *command.Ctx) (bool, error) {
 	shard := ac.member.shards

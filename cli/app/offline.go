@@ -124,7 +124,7 @@ func recoverShards(ctx context.Context, r cli.ShardRecovery) error {
 		return err
 	}
 	job := salvage.Job{From: r.From, Prefer: r.Prefer, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm,
-		Archives: r.Archives, Until: r.Until}
+		Archives: r.Archives, Until: r.Until, Catalog: r.Catalog}
 	job.Promote = func(dir string) error {
 		report, err := check(dir)
 		if err != nil || report.Promote == nil {

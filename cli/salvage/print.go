@@ -60,6 +60,9 @@ func (j *Job) print(plan *recovery.Plan) {
 	if c := plan.Catalog; c != nil && !j.unsharded {
 		fmt.Fprintf(j.Out, "  users, libraries and parameters: catalog version %d from %s\n", c.Catalog, c.Name)
 	}
+	if plan.Reverted != 0 {
+		fmt.Fprintln(j.Out, "    REVERTED: every shard loses the later changes, so deleted users and old passwords work again")
+	}
 	if rewinds {
 		fmt.Fprintln(j.Out, "Locks taken by missing writes are forgotten: stop their holders, or wait for their TTLs, before clients connect.")
 	}

@@ -34,6 +34,9 @@ type Job struct {
 	Dir    string // for the rebuilt shards; "" removes the lost shards instead
 	Out    io.Writer
 
+	// Catalog is the entry of From to whose catalog all shards return. Without it they keep the newest.
+	Catalog string
+
 	// Archives has the entries of From that are archives. Each function restores its archive's stores into a new directory.
 	Archives map[string]func(ctx context.Context, dir string) error
 	Until    time.Time // unless it is zero, directories that were written at or after it are refused
@@ -117,10 +120,22 @@ func (j *Job) plan(ctx context.Context) (*recovery.Plan, error) {
 		}
 		j.mergeTopologies(stored)
 		plan, err := recovery.New(copies, &j.known, j.Dir != "")
+		if err == nil && j.Catalog != "" {
+			return plan, j.revertCatalog(plan, copies)
+		}
 		if !errors.Is(err, recovery.ErrMoving) || attempt == maxAttempts || !ctxtime.Sleep(ctx, retryDelay) {
 			return plan, err
 		}
 	}
+}
+
+// revertCatalog applies Catalog.
+func (j *Job) revertCatalog(plan *recovery.Plan, copies []*recovery.Copy) error {
+	if j.unsharded {
+		return errors.New("--catalog-from is for shards: without them, one source supplies everything")
+	}
+	chosen := slices.DeleteFunc(slices.Clone(copies), func(c *recovery.Copy) bool { return c.Running || j.stores[c].source != j.Catalog })
+	return plan.RevertCatalog(chosen, copies)
 }
 
 // rank applies Prefer. A directory stands for all its shards.

@@ -306,7 +306,7 @@ func (j *Job) rebuild(ctx context.Context, plan *recovery.Plan, s *recovery.Shar
 	}
 	if s.Shard == 0 {
 		member.Registry = plan.Registry
-		if err := j.replaceCatalog(ctx, e, plan.Catalog); err != nil {
+		if err := j.replaceCatalog(ctx, e, plan); err != nil {
 			return 0, err
 		}
 	}
@@ -340,7 +340,8 @@ func (e *editor) copySlots(ctx context.Context, from string, set *slots.Set) err
 	}
 }
 
-func (j *Job) replaceCatalog(ctx context.Context, e *editor, from *recovery.Copy) error {
+func (j *Job) replaceCatalog(ctx context.Context, e *editor, plan *recovery.Plan) error {
+	from := plan.Catalog
 	rows, err := j.catalogOf(ctx, from)
 	if err != nil {
 		return err
@@ -357,6 +358,9 @@ func (j *Job) replaceCatalog(ctx context.Context, e *editor, from *recovery.Copy
 				return
 			}
 			e.setRow(string(row.Name), append([]byte{}, row.Value...))
+		}
+		if plan.Reverted != 0 { // a new stamp begins a new history, which supersedes every lower number
+			e.setRow(catalog.VersionRow, catalog.Version{Number: plan.Reverted, Stamp: rand.Uint64() | 1}.Encode())
 		}
 	})
 	return err

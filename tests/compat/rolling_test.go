@@ -188,6 +188,38 @@ func TestRollingUpgradeOfShards(t *testing.T) {
 	}
 }
 
+// An old copy of shard 0 is upgraded and started while the other shard still runs the last release.
+func TestUpgradeKeepsTheNewestCatalog(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	current, installed := proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	check(t, os.Symlink(buildCommit(t, lastRelease(t)).bin, installed))
+	secret := []string{"--set", "cluster-secret=the-secret-of-the-upgrade-test"}
+	first := proctest.StartShards(t, installed, 1, 1, secret...)
+	joined := proctest.NewShards(t, installed, 1, 1, append(secret, "--join", first.Addrs[0])...)
+	joined.Start(t, 0)
+	dial := func(s *proctest.Shards) *proctest.Conn { return proctest.DialWhenUp(t, s.Addrs[0]) }
+	dial(joined).Await("OK", "ACL SETUSER ann on >pw")
+	first.Nodes[0].Kill()
+	copied := filepath.Join(t.TempDir(), "copy")
+	check(t, os.CopyFS(copied, os.DirFS(first.Dir(0))))
+	first.Start(t, 0)
+	dial(first).Await("1", "ACL DELUSER ann")
+	first.Nodes[0].Kill()
+
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+	first.Start(t, 0, "--dir", copied)
+	proctest.Await(t, "the contact", func() bool { return strings.Contains(first.Nodes[0].Log(), "passes it on once it is upgraded") })
+	dial(joined).WantMatch("^WRONGPASS", "AUTH ann pw")
+	joined.Nodes[0].Kill()
+	joined.Start(t, 0)
+	dial(first).Await("OK", "ACL SETUSER bob")
+	dial(first).WantMatch("^WRONGPASS", "AUTH ann pw")
+	dial(joined).AwaitMatch("^WRONGPASS", "AUTH ann pw")
+}
+
 const scanned = 10_000
 
 // beginScan scans half of the numbers up to scanned. finish scans the rest on another node, and checks that it has seen all.

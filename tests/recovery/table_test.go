@@ -38,6 +38,8 @@ var rows = map[string]map[string]func(drill){
 	"a majority of the machines of replicated shards is lost": {"source-lagged": drill.sourceLagged,
 		"target-lagged": drill.targetLagged},
 	"a shard refuses to start because it predates a slot move": {"outdated": drill.outdated, "outdated-joined": drill.outdatedJoined},
+	"all shards need their earlier users, libraries and parameters": {"catalog-kept": drill.catalogKept,
+		"catalog-merged": drill.catalogMerged, "catalog-restored": drill.catalogRestored, "catalog-reverted": drill.catalogReverted},
 }
 
 // elsewhere has the rows whose tests on real processes are in another package: a file, and the test in it.
@@ -80,7 +82,8 @@ func TestDrills(t *testing.T) {
 // TestSimulateLoss checks.
 func TestDrillsWithRestore(t *testing.T) {
 	testtier.Slow(t)
-	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "stale", "target-lagged")
+	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed", "stale", "target-lagged",
+		"catalog-kept", "catalog-merged", "catalog-restored", "catalog-reverted")
 }
 
 func runDrills(t *testing.T, withRestore bool, except ...string) {

@@ -5,7 +5,9 @@ package catalog
 import (
 	"context"
 	"encoding/gob"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster/shard"
+	"github.com/evald/evald/internal/ctxtime"
 	"github.com/evald/evald/internal/redial"
 )
 
@@ -28,12 +31,23 @@ type Host interface {
 	Lead(ctx context.Context, f func(*Source)) error
 	// Follow applies an update, and returns the shard's version when that is on disk.
 	Follow(ctx context.Context, u *Update) (Version, error)
+	// Offer returns the catalog of another shard than shard 0, when that is on disk.
+	Offer(ctx context.Context) (Offer, error)
+	// Merge runs Source.Merge as Lead would.
+	Merge(ctx context.Context, o Offer) (Merge, error)
+}
+
+// A request is a shard's durable version. It has the fields of a Version, which is all that release 0.8.0 sends and reads.
+type request struct {
+	Number, Stamp uint64
+	Offer         *Offer // in answer to Update.Wanted
 }
 
 // Service is one process's part in the exchange. Any goroutine may use it.
 type Service struct {
 	Network shard.Network
 	Host    Host
+	Log     *slog.Logger
 
 	changed, acked signal
 	heard          atomic.Pointer[time.Time]
@@ -99,17 +113,30 @@ func (s *Service) Silence() time.Duration {
 func (s *Service) serve(ctx context.Context, from int, c net.Conn) {
 	defer c.Close()
 	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
-	for {
-		var have Version
-		var u Update
-		pull := func(src *Source) { u = src.Pull(from, have) }
-		if in.Decode(&have) != nil {
+	for asked := 0; ; { // how often in a row, for an offer
+		var q request
+		if in.Decode(&q) != nil {
 			return
 		}
+		if q.Offer != nil && s.merge(ctx, from, *q.Offer) != nil {
+			ctxtime.Sleep(ctx, pollTime) // the shard would send it again at once
+			return
+		}
+		var u Update
+		have := Version{q.Number, q.Stamp}
+		pull := func(src *Source) { u = src.Pull(from, have) }
 		changed := s.changed.next()
 		err := s.Host.Lead(ctx, pull)
 		s.acked.fire()
-		if err == nil && u.To == have {
+		asked++
+		if !u.Wanted {
+			asked = 0
+		}
+		if asked == 2 {
+			s.Log.Error("Shard 0 has returned to an older state. Another shard keeps the newer catalog, and passes it on once it is upgraded",
+				"of_shard", from)
+		}
+		if err == nil && u.To == have && asked != 1 {
 			select {
 			case <-changed:
 				err = s.Host.Lead(ctx, pull)
@@ -124,6 +151,18 @@ func (s *Service) serve(ctx context.Context, from int, c net.Conn) {
 	}
 }
 
+func (s *Service) merge(ctx context.Context, from int, o Offer) error {
+	m, err := s.Host.Merge(ctx, o)
+	if err != nil || !m.Done {
+		return err
+	}
+	s.Log.Warn("Shard 0 had returned to an older state, and has taken the newer catalog of another shard", "of_shard", from)
+	if len(m.Overridden) > 0 {
+		s.Log.Error("The newer catalog has replaced unconfirmed changes of shard 0: repeat them", "changed", strings.Join(m.Overridden, ", "))
+	}
+	return nil
+}
+
 // pull follows shard 0 until something fails.
 func (s *Service) pull(ctx context.Context) {
 	c, err := s.Network.Dial(ctx, 0, 0, serviceName)
@@ -134,13 +173,24 @@ func (s *Service) pull(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
 	for u := new(Update); ; s.hear() {
-		have, err := s.Host.Follow(ctx, u)
+		q, err := s.answer(ctx, u)
 		u = new(Update)
-		if err != nil || out.Encode(have) != nil || in.Decode(u) != nil {
+		if err != nil || out.Encode(q) != nil || in.Decode(u) != nil {
 			return
 		}
 	}
 }
+
+func (s *Service) answer(ctx context.Context, u *Update) (request, error) {
+	if u.Wanted {
+		o, err := s.Host.Offer(ctx)
+		return request{o.Version.Number, o.Version.Stamp, &o}, err
+	}
+	have, err := s.Host.Follow(ctx, u)
+	return request{Number: have.Number, Stamp: have.Stamp}, err
+}
+
+var errSuperseded = errors.New("shard 0 had an outdated catalog, and the newer one may have replaced the change: repeat it")
 
 // LagError lists the shards that have not confirmed a committed change.
 type LagError []int
@@ -160,11 +210,15 @@ func (s *Service) Lagging(src *Source, number uint64) []int {
 func (s *Service) Await(ctx context.Context, number uint64, limit time.Duration) error {
 	for timeout := time.After(shard.Timeout(s.Network, limit)); ; {
 		var lagging LagError
+		var superseded bool
 		acked := s.acked.next()
-		if err := s.Host.Lead(ctx, func(src *Source) { lagging = s.Lagging(src, number) }); err != nil {
+		err := s.Host.Lead(ctx, func(src *Source) { lagging, superseded = s.Lagging(src, number), src.Superseded(number) })
+		switch {
+		case err != nil:
 			return fmt.Errorf("the outcome of the change is unknown: %w", err)
-		}
-		if len(lagging) == 0 {
+		case superseded:
+			return errSuperseded
+		case len(lagging) == 0:
 			return nil
 		}
 		select {

@@ -29,6 +29,14 @@ func (m *memory) Get(name string) ([]byte, bool) {
 	return []byte(value), ok
 }
 
+func (m *memory) offer() *Offer {
+	o := &Offer{Version: m.version}
+	for _, name := range m.Names() {
+		o.Rows = append(o.Rows, Row{Name: name, Value: []byte(m.rows[name])})
+	}
+	return o
+}
+
 func (m *memory) Put(r Row) {
 	m.rows[r.Name] = string(r.Value)
 	if r.Deleted {
@@ -42,12 +50,14 @@ type message struct {
 	shard  int
 	have   Version
 	update *Update // nil: a request
+	offer  *Offer  // with a request
 }
 
 // world is a cluster whose messages are lost, repeated and reordered, and whose shards lose what is not on disk.
 type world struct {
 	*rand.Rand
 	bug          string
+	markLimit    int
 	nodes        []*node
 	source       *Source
 	flying, held []message // the latter wait for shard 0's disk
@@ -55,10 +65,13 @@ type world struct {
 	committed    map[Version]map[string]string
 	waiting      []uint64 // changes without a reply
 	confirmed    uint64   // the newest with an OK
+	merges       int
+	overridden   []string // by all merges
 }
 
 func newWorld(seed, shards int, bug string) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), bug: bug, committed: map[Version]map[string]string{{}: nil}}
+	w := &world{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), bug: bug, markLimit: []int{4, maxMarks}[seed%2],
+		committed: map[Version]map[string]string{{}: nil}}
 	for range shards {
 		w.join()
 	}
@@ -76,7 +89,7 @@ func (w *world) crash(i int) {
 	n.live = n.disk.clone()
 	if i == 0 {
 		w.source, w.held, w.waiting, w.unsynced = NewSource(&n.live, w.Uint64), nil, nil, nil
-		w.source.limit = 8
+		w.source.limit, w.source.markLimit = 8, w.markLimit
 	}
 }
 
@@ -108,8 +121,12 @@ func (w *world) deliver(m message) {
 			u.Full = false
 		}
 		u.Apply(state)
+		if disk := &w.nodes[m.shard].disk; u.Wanted {
+			w.flying = append(w.flying, message{shard: m.shard, have: disk.version, offer: disk.offer()})
+		}
 		return
 	}
+	w.merge(m.offer)
 	u := w.source.Pull(m.shard, m.have)
 	w.unsynced, w.held = append(w.unsynced, w.nodes[0].live.clone()), append(w.held, message{shard: m.shard, update: &u})
 	if w.bug == "sent before durable" {
@@ -118,17 +135,25 @@ func (w *world) deliver(m message) {
 }
 
 func (w *world) step() {
-	row := func() Row { return Row{fmt.Sprint(w.IntN(6)), fmt.Append(nil, w.Uint32()), w.IntN(3) == 0} }
-	switch i, dice := w.IntN(len(w.nodes)), w.IntN(100); {
+	row := func() Row { return Row{fmt.Sprint("U", w.IntN(6)), fmt.Append(nil, w.Uint32()), w.IntN(3) == 0} }
+	switch dice := w.IntN(100); {
 	case dice < 5:
 		w.change(row(), row())
-	case dice < 10:
-		w.crash(i)
-	case dice < 11 && len(w.nodes) < 5:
+	case dice < 6 && len(w.nodes) < 5:
 		w.join()
-	case dice < 35:
+	default:
+		w.exchange()
+	}
+}
+
+// exchange lets a shard crash, sync or send its version, or delivers a message.
+func (w *world) exchange() {
+	switch i, dice := w.IntN(len(w.nodes)), w.IntN(94); {
+	case dice < 5:
+		w.crash(i)
+	case dice < 29:
 		w.sync(i)
-	case dice < 55 && i != 0:
+	case dice < 49 && i != 0:
 		have := w.nodes[i].disk.version
 		if w.bug == "acknowledged before durable" {
 			have = w.nodes[i].live.version
@@ -170,6 +195,10 @@ func (w *world) round(first int) (messages, size int) {
 	for i := first; i < len(w.nodes); i++ {
 		have := w.nodes[i].live.version
 		u := w.source.Pull(i, have)
+		if u.Wanted {
+			w.merge(w.nodes[i].live.offer())
+			u = w.source.Pull(i, have)
+		}
 		u.Apply(&w.nodes[i].live)
 		out.Encode(have)
 		out.Encode(u)
@@ -206,6 +235,9 @@ func simulate(bug string) error {
 		if err := w.converge(); err != nil {
 			return fmt.Errorf("seed %d: %w", seed, err)
 		}
+		if w.merges > 0 {
+			return fmt.Errorf("seed %d: shard 0 has asked for a catalog, although it has lost no commit", seed)
+		}
 	}
 	return nil
 }
@@ -221,29 +253,6 @@ func TestSimulatePlantedBugs(t *testing.T) {
 	for _, bug := range []string{"stale update applied", "deleted rows kept", "sent before durable", "acknowledged before durable"} {
 		if simulate(bug) == nil && testseed.AtLeast(200) {
 			t.Errorf("not caught: %s", bug)
-		}
-	}
-}
-
-func TestSourceRecoveredFromOlderState(t *testing.T) {
-	for changes := range 4 {
-		w := newWorld(1, 3, "")
-		w.change(Row{Name: "lost"}, Row{Name: "lost too"})
-		w.round(1)
-		w.crash(0)
-		for range changes {
-			w.change(Row{Name: "new"})
-		}
-		if err := w.converge(); err != nil || w.nodes[1].live.version.Number <= 2 {
-			t.Errorf("after %d changes: %v, version %v", changes, err, w.nodes[1].live.version)
-		}
-	}
-}
-
-func TestRevertsAreReported(t *testing.T) {
-	for have, want := range map[Version]bool{{}: false, {4, 1}: false, {5, 1}: false, {5, 2}: true, {6, 1}: true} {
-		if u := NewSource(&memory{version: Version{5, 1}}, rand.Uint64).Pull(1, have); u.Reverts != want {
-			t.Errorf("%v: %+v", have, u)
 		}
 	}
 }

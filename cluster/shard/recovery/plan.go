@@ -67,13 +67,31 @@ type Plan struct {
 	Catalog  *Copy          // the same; nil if shard 0 runs
 	Time     int64          // from which the clocks of rebuilt shards continue
 
+	// Reverted is the version number with which Catalog replaces all newer catalogs. It is 0 unless the operator has asked for that.
+	Reverted uint64
+
 	Divergences []Divergence
+}
+
+// RevertCatalog makes all shards return to the newest catalog of the chosen copies, which are among all.
+func (p *Plan) RevertCatalog(chosen, all []*Copy) error {
+	if p.Catalog == nil {
+		return errors.New("--catalog-from needs a new store for shard 0: stop its machines, and add the directory of one with --from")
+	}
+	byCatalog := func(a, b *Copy) int { return cmp.Compare(a.Catalog, b.Catalog) }
+	p.Catalog = slices.MaxFunc(chosen, byCatalog)
+	if p.Catalog.Catalog == 0 {
+		return fmt.Errorf("--catalog-from: %s has no catalog", p.Catalog.Name)
+	}
+	p.Reverted = slices.MaxFunc(all, byCatalog).Catalog + leap
+	return nil
 }
 
 // ErrMoving says that two running shards are in a handover, which they will complete by themselves.
 var ErrMoving = errors.New("slots are being handed over between running shards")
 
-// leap is added to the highest known epoch and registry version. A lost shard may have used a few more than it has announced.
+// leap is added to the highest known epoch, registry version and catalog version. A lost shard may have used a few more than it
+// has announced.
 const leap = 1000
 
 type planner struct {

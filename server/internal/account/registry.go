@@ -28,7 +28,7 @@ type Host interface {
 	RevokeChannels(*acl.User)
 	// SharesUsers reports whether users are replicated to other nodes or shards.
 	SharesUsers() bool
-	// Syncing reports whether this node is still catching up with its leader.
+	// Syncing reports whether this node is still catching up with its leader, or as shard 0 with a newer catalog.
 	Syncing() bool
 	// LoadOnShards takes over an ACL LOAD, and returns true, if this machine has other shards.
 	LoadOnShards(x *command.Ctx) (bool, error)

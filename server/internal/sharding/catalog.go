@@ -29,6 +29,7 @@ type sharedCatalog struct {
 	version catalog.Version
 	synced  catalog.Version
 	source  *catalog.Source // nil unless this node leads shard 0
+	merging bool
 	service catalog.Service
 }
 
@@ -63,7 +64,7 @@ func (sc *sharedCatalog) Version() catalog.Version { return sc.version }
 
 func (sc *sharedCatalog) SetVersion(v catalog.Version) {
 	sc.version = v
-	sc.store(versionRow, fmt.Append(nil, v.Number, v.Stamp))
+	sc.store(versionRow, v.Encode())
 	sc.service.Changed()
 }
 
@@ -71,7 +72,9 @@ func (sc *sharedCatalog) SetVersion(v catalog.Version) {
 func (sc *sharedCatalog) RowNames() []string { return slices.Collect(maps.Keys(sc.rows)) }
 
 // Shares implements namedrow.Chooser.
-func (sc *sharedCatalog) Shares(name string) bool { return name == scriptFlushRow }
+func (sc *sharedCatalog) Shares(name string) bool {
+	return name == scriptFlushRow || catalog.IsRecord(name)
+}
 
 // contains reports whether a named row belongs to the catalog.
 func (sc *sharedCatalog) contains(name string) bool {
@@ -124,14 +127,18 @@ func (sc *sharedCatalog) begin(term context.Context) {
 	if sc.service.Network.Self() == 0 {
 		sc.source = catalog.NewSource(sc, h.Random)
 	}
-	h.Loop.Unit(func() {
-		h.Shared.Reconcile(sc.source != nil)
-		if rules, _ := h.Shared.DefaultUser(); sc.source != nil && rules != string(sc.rows[defaultSeenRow]) {
-			sc.store(defaultSeenRow, []byte(rules))
-			sc.source.Changed(defaultUserRow)
-		}
-	})
+	h.Loop.Unit(sc.reconcile)
 	sc.service.Start(term)
+}
+
+// reconcile stores what this node's configuration changes.
+func (sc *sharedCatalog) reconcile() {
+	shared := sc.sh.host.Shared
+	shared.Reconcile(sc.source != nil)
+	if rules, _ := shared.DefaultUser(); sc.source != nil && rules != string(sc.rows[defaultSeenRow]) {
+		sc.store(defaultSeenRow, []byte(rules))
+		sc.source.Changed(defaultUserRow)
+	}
 }
 
 func (sc *sharedCatalog) end() { sc.source, sc.sh.host.KS.OnTouchRow = nil, nil }
@@ -151,7 +158,7 @@ func (sc *sharedCatalog) touched(name []byte) {
 // ScriptsFlushed tells the other shards of SCRIPT FLUSH.
 func (sh *Shard) ScriptsFlushed() {
 	if sc := &sh.catalog; sc.source != nil {
-		sc.store(scriptFlushRow, fmt.Append(nil, sc.version.Stamp))
+		sc.store(scriptFlushRow, sc.version.Encode())
 	}
 }
 
@@ -206,3 +213,47 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 		return nil
 	})
 }
+
+func (sc *sharedCatalog) Offer(term context.Context) (catalog.Offer, error) {
+	var rows []catalog.Row
+	version, err := sc.durably(term, func() error {
+		for _, row := range sc.dump() {
+			rows = append(rows, catalog.Row{Name: string(row.Name), Value: row.Value})
+		}
+		return nil
+	})
+	return catalog.Offer{Version: version, Rows: rows}, err
+}
+
+func (sc *sharedCatalog) Merge(term context.Context, o catalog.Offer) (m catalog.Merge, err error) {
+	h := &sc.sh.host
+	_, err = sc.durably(term, func() error {
+		if sc.sh.backup.holds() {
+			return errors.New("a backup has paused writes")
+		}
+		if err := h.Store.WriteError(); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(o.Rows, func(row catalog.Row) bool { return row.Name == defaultUserRow }) {
+			rules, _ := sc.Get(defaultUserRow) // the other shard has it from a file. Deleting it would reset its password
+			o.Rows = append(o.Rows, catalog.Row{Name: defaultUserRow, Value: rules})
+		}
+		h.KS.RunAlone()
+		sc.merging = true
+		defer func() { sc.merging = false }()
+		m = sc.source.Merge(o)
+		if m.Done {
+			h.Shared.Updated(true)
+			sc.reconcile()
+		}
+		return nil
+	})
+	if err != nil {
+		return catalog.Merge{}, err
+	}
+	return m, nil
+}
+
+// CatchesUp reports whether the running unit brings shard 0 changes that it had lost. Its clients may have logged in with passwords
+// that these revoke.
+func (sh *Shard) CatchesUp() bool { return sh.catalog.merging }

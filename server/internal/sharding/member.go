@@ -73,7 +73,7 @@ func (sh *Shard) Join(handshake string) {
 	sh.electionTimeout.Store(int64(sh.host.Config.ElectionTimeout) * int64(time.Millisecond))
 	sh.admitted = sh.network.Self() == 0
 	sh.forwarder.Network, sh.messages.Network, sh.messages.Handshake = sh.network, sh.network, handshake
-	sh.catalog.service.Network, sh.catalog.service.Host = sh.network, &sh.catalog
+	sh.catalog.service.Network, sh.catalog.service.Host, sh.catalog.service.Log = sh.network, &sh.catalog, sh.host.Log
 	sh.host.Indexes.Placement, sh.host.Clock.Sharded = sh, true
 	if g := sh.host.Mesh.StartTime(); g != nil {
 		sh.host.Clock.StartFrom(*g, sh.host.KS)
