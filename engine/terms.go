@@ -237,6 +237,41 @@ func (db *DB) FindByTerms(q TermQuery) (keys [][]byte, visited int) {
 	return keys, visited
 }
 
+// HasTerm reports whether a value in any database has a matching term.
+func (ks *Keyspace) HasTerm(t Term) bool {
+	ks.ReadViews(TermsView)
+	from, to := ks.objects.terms.ranks(t)
+	return from < to
+}
+
+// ScanTerms calls f for the terms with a prefix of a type's live values, in all databases. If f returns false, it skips the value's other
+// terms. It stops after about limit values and terms, and returns the cursor at which to continue. A scan begins and ends at 0, and
+// visits every value that exists throughout. It checks no permissions, and can raise Conflict.
+func (ks *Keyspace) ScanTerms(typeName string, prefix []byte, cursor, limit int, f func(key, term []byte) bool) (next int) {
+	ks.ReadAll()
+	for ; cursor < ks.objects.slots.Len(); cursor++ {
+		if limit <= 0 {
+			return cursor
+		}
+		limit--
+		o := ks.objects.slots.At(cursor)
+		m, ok := o.v.(*moduleObject)
+		if !ok || o.gone || m.maps[termsMap] == nil || string(m.header.name()) != typeName {
+			continue
+		}
+		db := ks.byID[o.owner]
+		if e := db.dict.Find(o.name); db.over(e) || db.foreign(e) {
+			continue
+		}
+		from, _ := m.maps[termsMap].Rank(0, prefix)
+		m.maps[termsMap].Walk(from, false, func(term, _ []byte) bool {
+			limit--
+			return bytes.HasPrefix(term, prefix) && f(o.name, term)
+		})
+	}
+	return 0
+}
+
 // check verifies that the index has the terms of the objects, and no others.
 func (x *termIndex) check(t *objectTable) error {
 	var want termIndex

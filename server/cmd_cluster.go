@@ -285,8 +285,8 @@ NODES
     <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...
 REPLICAS <node-id>
     Return <node-id> replicas.
-SLOT-STATS (SLOTSRANGE <start> <end> | ORDERBY (key-count|memory-bytes) [LIMIT <n>] [ASC|DESC])
-    Return the number of keys and bytes per slot.
+SLOT-STATS (SLOTSRANGE <start> <end> | ORDERBY (key-count|memory-bytes) [LIMIT <n>] [ASC|DESC] | RULES <cursor>)
+    Return the number of keys and bytes per slot, or scan for compaction rules across slots.
 SLOTS
     Return information about slots range mappings. Each range is made of:
     start, end, master and replicas IP addresses, ports and ids

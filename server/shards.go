@@ -213,7 +213,8 @@ func (h *shardClients) SlotsChanged(gone func(key string) bool) {
 	h.hub.RemoveShardChannels(gone, h.clients.wrote)
 }
 
-func (h *shardClients) Split() { h.split() }
+func (h *shardClients) Split()      { h.split() }
+func (h *shardClients) Feeds() bool { return h.repl.Streams() }
 
 // shardShared implements sharding.Shared.
 type shardShared struct {

@@ -21,7 +21,7 @@ func (j *Job) checkReplicas(s *remote.State, plan []*Move) error {
 	case s.Info.Int("feed_replicas") > 0:
 		return fmt.Errorf("%s is a replica of shard %d. It %s: shut it down, or send it REPLICAOF NO ONE (--force continues)",
 			net.JoinHostPort(first["ip"], first["port"]), s.Number, loss)
-	case s.Info.Int("feed_offset") > 0:
+	case s.Info.Int("feed_offset") > 0 || s.Info.Int("shard_expects_replica") > 0:
 		return fmt.Errorf("shard %d has had a replica within repl-backlog-ttl. If that reconnects, it %s (--force continues)", s.Number, loss)
 	}
 	return nil

@@ -21,6 +21,7 @@ func TestReplicaKeepsItsKeys(t *testing.T) {
 		{attached, 0, true, "<nil>"},
 		{attached, 1, false, "<nil>"},
 		{reply.Info{"feed_replicas": "0", "feed_offset": "9"}, 0, false, "has had a replica"},
+		{reply.Info{"feed_replicas": "0", "feed_offset": "0", "shard_expects_replica": "1"}, 0, false, "has had a replica"},
 		{reply.Info{"feed_replicas": "0", "feed_offset": "0"}, 0, false, "<nil>"},
 	} {
 		err := (&Job{Force: c.force}).checkReplicas(&remote.State{Info: c.info}, []*Move{{From: c.from, To: 1 - c.from}})

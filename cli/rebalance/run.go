@@ -82,13 +82,13 @@ func (j *Job) prepare(ctx context.Context) ([]*Move, error) {
 		return nil, err
 	}
 	for i := range j.states {
-		err = errors.Join(err, j.check(&j.states[i], plan), j.checkReplicas(&j.states[i], plan))
+		err = errors.Join(err, j.check(ctx, &j.states[i], plan), j.checkReplicas(&j.states[i], plan))
 	}
 	return plan, err
 }
 
 // check returns the reason why a shard cannot do its part of a plan.
-func (j *Job) check(s *remote.State, plan []*Move) error {
+func (j *Job) check(ctx context.Context, s *remote.State, plan []*Move) error {
 	involved, incoming, info := false, int64(0), s.Info
 	for _, m := range plan {
 		involved = involved || m.From == s.Number || m.To == s.Number
@@ -106,18 +106,21 @@ func (j *Job) check(s *remote.State, plan []*Move) error {
 		return fmt.Errorf("shard %d is a replica of %s: finish the migration first", s.Number, info["link_primary"])
 	case j.Force || info.Int("shard_slots") < slots.Count:
 	default:
-		return checkSplit(info)
+		return errors.Join(checkSplit(info), j.checkRules(ctx, s))
 	}
 	return nil
 }
 
-// checkSplit names everything that a first split would break, because one --force accepts it all.
+// checkSplit and checkRules name everything that a first split would break, because one --force accepts it all.
 func checkSplit(info reply.Info) (err error) {
 	age := time.UnixMicro(info.Int("server_time_usec")).Sub(time.Unix(info.Int("cross_slot_last_time"), 0))
 	if info.Int("cross_slot_last_time") > 0 && age < recently {
-		err = fmt.Errorf("%s calls and %s callbacks have used keys of several slots, the last %v ago, and would fail on shards: "+
-			"give their keys one hash tag (--force continues)", info["cross_slot_calls"], info["cross_slot_callbacks"],
-			age.Round(time.Second))
+		calls := fmt.Sprintf("%s calls and %s callbacks", info["cross_slot_calls"], info["cross_slot_callbacks"])
+		if info.Int("cross_slot_calls")+info.Int("cross_slot_callbacks") == 0 {
+			calls = "calls before the last restart or failover"
+		}
+		err = fmt.Errorf("%s have used keys of several slots, the last %v ago, and would fail on shards: "+
+			"give their keys one hash tag (--force continues)", calls, age.Round(time.Second))
 	}
 	if n := info.Int("search_untagged_indexes"); n > 0 {
 		err = errors.Join(err,

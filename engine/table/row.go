@@ -113,6 +113,23 @@ func AppendEscaped(dst, text []byte) []byte {
 	return append(dst, text...)
 }
 
+// CutEscaped reads what AppendEscaped has appended, up to a zero byte that ends it. text may lie in b.
+func CutEscaped(b []byte) (text, rest []byte, ok bool) {
+	for {
+		i := bytes.IndexByte(b, 0)
+		switch {
+		case i < 0:
+			return nil, nil, false
+		case i+1 < len(b) && b[i+1] == 0xff:
+			text, b = append(text, b[:i+1]...), b[i+2:]
+		case text == nil:
+			return b[:i], b[i+1:], true
+		default:
+			return append(text, b[:i]...), b[i+1:], true
+		}
+	}
+}
+
 // AppendSorted appends bytes that sort as the cell does. No result is a prefix of another.
 func (t Type) AppendSorted(dst []byte, c Cell, descending bool) []byte {
 	start := len(dst)

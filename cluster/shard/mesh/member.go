@@ -28,6 +28,13 @@ type Membership struct {
 	Registry *topo.Registry `json:",omitempty"` // in shard 0
 	Leaving  bool           `json:",omitempty"` // the shard takes no more slots
 	Lineage  *topo.Lineage  `json:",omitempty"`
+	Usage    Usage          `json:",omitzero"`
+}
+
+// Usage is what a shard has seen of its clients that a rebalance would break.
+type Usage struct {
+	CrossedAt int64 `json:",omitempty"` // unix s of a recent call across slots
+	Replica   bool  `json:",omitempty"` // a replica by REPLICAOF is connected, or may return
 }
 
 // Runs returns the lineage of the store. m may be nil.
@@ -92,6 +99,23 @@ func (m *Member) DropRow([]byte) { m.row = nil }
 
 // Lineage returns that of the store.
 func (m *Member) Lineage() topo.Lineage { return m.row.Runs() }
+
+// Usage returns what SetUsage has stored.
+func (m *Member) Usage() Usage {
+	if m.row == nil {
+		return Usage{}
+	}
+	return m.row.Usage
+}
+
+// SetUsage stores u in a unit of its own, once the leader has announced its shard.
+func (m *Member) SetUsage(u Usage) {
+	if m.announced != nil {
+		row := *m.row
+		row.Usage = u
+		m.Unit(func() { m.store(row) })
+	}
+}
 
 // Leaving reports whether the shard must refuse slots.
 func (m *Member) Leaving() bool { return m.row != nil && m.row.Leaving }
@@ -242,7 +266,7 @@ func (m *Member) establish(view *cluster.View) (err error) {
 	}
 	var row Membership
 	if m.row != nil {
-		row.Lineage = m.row.Lineage
+		row.Lineage, row.Usage = m.row.Lineage, m.row.Usage
 	}
 	if number == 0 {
 		known = m.takeOver(known)

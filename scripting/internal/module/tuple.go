@@ -8,7 +8,6 @@ package module
 //	0x30  a string, with 0xff after each zero byte, then a zero byte
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 
@@ -79,28 +78,15 @@ func decodeTuple(c *lua.Call) (n int) {
 			c.Push(c.State().NewInt64(int64(binary.BigEndian.Uint64(b) ^ signBit)))
 			b = b[8:]
 		case tag == tupleString:
-			var text []byte
-			text, b = cutTupleString(c, b)
+			text, rest, ok := table.CutEscaped(b)
+			if !ok {
+				c.ArgError(1, "not a result of module.key")
+			}
+			b = rest
 			c.Push(c.NewString(text))
 		default:
 			c.ArgError(1, "not a result of module.key")
 		}
 	}
 	return n
-}
-
-func cutTupleString(c *lua.Call, b []byte) (text, rest []byte) {
-	for {
-		i := bytes.IndexByte(b, 0)
-		switch {
-		case i < 0:
-			c.ArgError(1, "not a result of module.key")
-		case i+1 < len(b) && b[i+1] == 0xff:
-			text, b = append(text, b[:i+1]...), b[i+2:]
-		case text == nil:
-			return b[:i], b[i+1:]
-		default:
-			return append(text, b[:i]...), b[i+1:]
-		}
-	}
 }

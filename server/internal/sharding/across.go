@@ -29,6 +29,7 @@ func (sh *Shard) Lead() {
 	if sh.term == nil && sh.host.Group.Leads() && sh.host.KS.Ownership() != nil {
 		term, end := context.WithCancel(sh.life)
 		sh.term, sh.endTerm = term, end
+		sh.termBegan, sh.hasFed = sh.host.Clock.Uptime, false
 		sh.catalog.begin(term)
 		sh.network.Handle(backup.Service, func(_ int, c net.Conn) { backup.Serve(term, c, &sh.backup) })
 	}

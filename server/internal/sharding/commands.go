@@ -3,7 +3,6 @@ package sharding
 // The CLUSTER subcommands that move slots, and remove and recover shards.
 
 import (
-	"github.com/evald/evald/cluster/shard/move"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/server/internal/route"
 )
@@ -62,10 +61,10 @@ func (sh *Shard) Commands(clustered func(command.Handler) command.Handler) []com
 			Summary:    "Lists the active and recent slot moves of this shard.",
 			Complexity: "O(N) where N is the number of moves",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "slot-stats", Arity: -4, Since: "7.2.0", Do: sharded(move.SlotStats),
+		{Name: "slot-stats", Arity: -4, Since: "7.2.0", Do: sharded(slotStats),
 			Flags:      command.Stale,
-			Syntax:     "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
-			Summary:    "Returns the number of keys and bytes in each slot of this shard.",
+			Syntax:     "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC] | RULES cursor>",
+			Summary:    "Returns the number of keys and bytes in each slot of this shard. RULES finds compaction rules across slots.",
 			Complexity: "O(N) where N is the number of slots",
 			Tips:       []string{"nondeterministic_output", "request_policy:all_shards"}},
 	}

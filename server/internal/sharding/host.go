@@ -111,6 +111,8 @@ type Clients interface {
 	SlotsChanged(gone func(key string) bool)
 	// Split says that other shards own slots, so that Sentinel clients can no longer be served.
 	Split()
+	// Feeds reports whether the server has a replica by REPLICAOF, or keeps a backlog for one to return.
+	Feeds() bool
 
 	// Pause stops writes until an uptime in ms, and Unpause ends that. Paused returns the end of the present pause, or 0, and
 	// the number of pauses that have ended.

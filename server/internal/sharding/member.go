@@ -35,6 +35,9 @@ type Shard struct {
 	life, term    context.Context // of the server; of its leadership, else nil
 	stop, endTerm context.CancelFunc
 
+	termBegan int64 // uptime
+	hasFed    bool  // the shard has had a replica by REPLICAOF in this term
+
 	electionTimeout atomic.Int64 // the parameter, for other goroutines
 
 	admitted  bool // clients are served: the shard has a catalog
@@ -106,6 +109,7 @@ func (sh *Shard) Step() bool {
 	}
 	sh.requests = nil
 	if leads {
+		sh.storeUsage()
 		if err := sh.state.Lead(h.Group.View()); err != nil {
 			h.Loop.Fail(err)
 			return false
@@ -240,7 +244,12 @@ func (sh *Shard) Info() []any {
 			count++
 		}
 	}
+	usage, expects := sh.state.Usage(), 0
+	if usage.Replica {
+		expects = 1
+	}
 	fields := []any{"shard", sh.network.Self(), "shards", count, "shard_slots", owned, "cross_slot_calls", r.crossCalls,
-		"cross_slot_callbacks", r.crossCallbacks, "cross_slot_last_time", r.crossedAt}
+		"cross_slot_callbacks", r.crossCallbacks, "cross_slot_last_time", max(r.crossedAt, usage.CrossedAt),
+		"shard_expects_replica", expects}
 	return append(append(fields, sh.moves.info()...), sh.catalogInfo()...)
 }
