@@ -19,7 +19,7 @@ func (e *fileError) Error() string {
 // ParseFile returns the users of an aclfile, which has one "user" line for each. Any bad line refuses all
 // of it. The path is for the errors.
 func (p Parser) ParseFile(path, text string) (Users, error) {
-	p.Stored = true
+	p.InFile = true
 	users, wrong := Users{}, &fileError{}
 	text, err := textfile.Decode([]byte(text))
 	lines := strings.Split(textfile.Normalize(text), "\n")
@@ -92,22 +92,17 @@ func (p Parser) applyLine(u *User, rules []string, where string, wrong *fileErro
 
 // commentHint returns what to add to the error of a rule in a file, if the rule looks more like a comment than like a hash.
 func (p Parser) commentHint(rule string) string {
-	if text, ok := strings.CutPrefix(rule, "#"); ok && p.Stored && len(text) < 32 {
+	if text, ok := strings.CutPrefix(rule, "#"); ok && p.InFile && len(text) < 32 {
 		return ". If this is a comment, put a space after the #"
 	}
 	return ""
 }
 
-// Lines returns the line of each user as ACL LIST shows it.
-func (us Users) Lines() []string { return us.lines((*User).Rules) }
-
-// StoredLines returns the line of each user as an aclfile has it.
-func (us Users) StoredLines() []string { return us.lines((*User).StoredRules) }
-
-func (us Users) lines(rules func(*User) string) []string {
+// Lines returns the line of each user, for ACL LIST and an aclfile.
+func (us Users) Lines() []string {
 	var lines []string
 	for _, name := range us.Names() {
-		lines = append(lines, "user "+name+" "+rules(us[name]))
+		lines = append(lines, "user "+name+" "+us[name].Rules())
 	}
 	return lines
 }

@@ -13,8 +13,9 @@ type Parser struct {
 	Table        *command.Table
 	AllChannels  bool // a new user or selector may use every channel: the parameter acl-pubsub-default
 	AllowMissing bool // a rule may name a command of a function library that is not there yet
-	Stored       bool // the rules come from the store or a file; see stored.go
+	InFile       bool // the rules come from a file, which may have comments. Only the wording of errors depends on it
 
+	stored    bool      // see ForStore
 	positions positions // while a series of rules is applied
 }
 
@@ -222,12 +223,16 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 // categoryRule applies a valid +@name or -@name.
 func (p Parser) categoryRule(sel *Selector, rule, name string) {
 	sel.all = sel.all && (rule[0] == '+' || command.Category(name) != 0) // a library may add to the category
+	sel.addRule(rule)
 	for _, spec := range p.Table.All() {
-		if matchesCategory(spec, name, rule[0] == '+') {
+		switch {
+		case matchesCategory(spec, name, rule[0] == '+'):
 			sel.set(spec, rule[0] == '+')
+		case spec.HidesCategory(name): // the rule replaces any -@name, which has denied this command too
+			sel.rules = lastRules(sel.rules)
+			sel.decide(spec)
 		}
 	}
-	sel.addRule(rule)
 }
 
 // keyRule adds ~pattern or %RW~pattern.

@@ -177,8 +177,7 @@ func (r *rights) sameUser(admin *both, name string) error {
 	if own, err = copyUser(admin.own, rules); err != nil {
 		return err
 	}
-	// In a file, -@admin spares FT._LIST, which the peer does not have.
-	redis, err := copyUser(admin.redis, strings.Split(strings.ReplaceAll(strings.Join(rules, " "), " +ft._list", ""), " "))
+	redis, err := copyUser(admin.redis, rules)
 	switch {
 	case err != nil:
 		return err

@@ -129,7 +129,7 @@ func testSearchCursors(admin conn, p *proctest.Process) {
 	proctest.Await(c.TB, "idle cursors are freed", func() bool { return used() <= before })
 }
 
-// FT._LIST is in @admin, except for users from before it was, whose rules a file or the store has.
+// FT._LIST is in @admin, wherever a rule comes from.
 func testIndexListPermission(t *testing.T, bin string) {
 	check := func(p *proctest.Process, wants map[string]string) {
 		t.Helper()
@@ -149,7 +149,7 @@ func testIndexListPermission(t *testing.T, bin string) {
 	for _, line := range []string{"ACL SAVE", "ACL LOAD"} {
 		c.Want("OK", line)
 		c.Want(list, "ACL LIST")
-		check(p, map[string]string{"old": "[]", "selector": "[]", "none": "NOPERM...", "new": "NOPERM..."})
+		check(p, map[string]string{"old": "NOPERM...", "selector": "NOPERM...", "none": "NOPERM...", "new": "NOPERM..."})
 	}
 
 	dir := t.TempDir()
@@ -159,7 +159,7 @@ func testIndexListPermission(t *testing.T, bin string) {
 	list = c.Try("ACL LIST")
 	p.Kill()
 	c, p = serve(t, bin, "--dir", dir, "--set", "user=line"+rules)
-	check(p, map[string]string{"new": "NOPERM...", "kept": "[]", "line": "[]"})
+	check(p, map[string]string{"new": "NOPERM...", "kept": "[]", "line": "NOPERM..."})
 	c.Want("1", "ACL DELUSER line")
 	c.Want(list, "ACL LIST")
 }

@@ -181,7 +181,7 @@ func (ac *Registry) aclSetUser(x *command.Ctx) error {
 	parser := ac.parser()
 	u := parser.NewUser(name)
 	if old := ac.Users[name]; old != nil {
-		u, parser.Stored = old.Clone(), old.KeepsIndexList()
+		u = old.Clone()
 	}
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
@@ -400,7 +400,7 @@ func (ac *Registry) aclSave(x *command.Ctx) error {
 	if ac.isReplicated("default") {
 		delete(users, "default")
 	}
-	text := strings.Join(users.StoredLines(), "\n") + "\n"
+	text := strings.Join(users.Lines(), "\n") + "\n"
 	var err error
 	path := ac.Config.ACLFile
 	ac.UseFile(func() { err = config.WriteFile(path, []byte(text)) })

@@ -50,11 +50,13 @@ func (ac *Registry) LoadUsers() error {
 	if len(ac.lines) > 0 {
 		return fmt.Errorf(`%s: "user" lines and an aclfile cannot be combined`, ac.lines[0].Where)
 	}
-	users, err := ac.parseACLFile(os.ReadFile(ac.Config.ACLFile))
+	text, err := os.ReadFile(ac.Config.ACLFile)
+	users, err := ac.parseACLFile(text, err)
 	if err != nil {
 		return ac.Config.Blame("aclfile", err)
 	}
 	ac.replaceUsers(users)
+	ac.former = ac.formerDefinitions(text)
 	return nil
 }
 
@@ -77,7 +79,7 @@ func (ac *Registry) LoadUserLines() (bad error) {
 
 // userFromLine makes a user of a name and its rules. The user has that name also if there is an error.
 func userFromLine(parser acl.Parser, words []string) (*acl.User, error) {
-	parser.Stored = true
+	parser.InFile = true
 	u, rules := parser.NewUser(words[0]), words[1:]
 	if u.Name == "default" {
 		rules = append([]string{"reset"}, rules...) // as Redis does: ACL LIST shows it
@@ -92,9 +94,20 @@ func lineDigest(words []string) string { return digest(strings.Join(words, " "))
 func definitions(users acl.Users) map[string]string {
 	defined := map[string]string{}
 	for name, u := range users {
-		defined[name] = digest(u.StoredRules())
+		defined[name] = digest(u.Rules())
 	}
 	return defined
+}
+
+// formerDefinitions returns the digests that releases before 0.9.0 have stored for the users of a valid aclfile. An upgrade must not
+// count as an edit, which would undo ACL SETUSER and ACL DELUSER.
+func (ac *Registry) formerDefinitions(text []byte) map[string]string {
+	users, _ := ac.parser().ForStore().ParseFile(ac.Config.ACLFile, string(text))
+	former := map[string]string{}
+	for name, u := range users {
+		former[name] = digest(u.StoredRules())
+	}
+	return former
 }
 
 // parseACLFile returns the users of the aclfile, from the result of reading it.
@@ -133,7 +146,7 @@ func (ac *Registry) UserLines(draft *config.Draft) (lines []string) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(ac.Users)) {
-		rules := ac.Users[name].StoredRules()
+		rules := ac.Users[name].Rules()
 		if rules == implied[name] || ac.isReplicated(name) {
 			continue // a line would hide later changes to requirepass, the included file or the replicated user
 		}
@@ -172,7 +185,7 @@ func (ac *Registry) Rewritten(next []config.Setting) {
 func (ac *Registry) impliedUsers(draft *config.Draft) map[string]string {
 	implied := map[string]string{}
 	if !ac.InFile("default") { // through requirepass
-		implied["default"] = ac.NewDefaultUser().StoredRules()
+		implied["default"] = ac.NewDefaultUser().Rules()
 	}
 	parser := ac.parser()
 	parser.AllowMissing = true
@@ -183,7 +196,7 @@ func (ac *Registry) impliedUsers(draft *config.Draft) map[string]string {
 		u, err := userFromLine(parser, v.Arguments())
 		implied[u.Name] = ""
 		if err == nil {
-			implied[u.Name] = u.StoredRules()
+			implied[u.Name] = u.Rules()
 		}
 	}
 	return implied

@@ -46,6 +46,7 @@ const (
 // precedence is the part of a Registry that decides between the configuration and the store.
 type precedence struct {
 	defined  map[string]string // by name: a digest of what a "user" line or the aclfile says
+	former   map[string]string // the same for the aclfile at the start, as an older store has it
 	password string            // the requirepass of the configuration, whatever CONFIG SET has made of the parameter
 	basis    url.Values
 	stored   map[string]bool // the users that the store decides about, with a row or without
@@ -85,7 +86,8 @@ func (ac *Registry) mayStore(name string) bool {
 
 // isCurrent reports whether what the store has of a user is newer than the configuration.
 func (ac *Registry) isCurrent(name string) bool {
-	return ac.mayStore(name) && ac.basis.Get(userEntry+name) == ac.definition(name)
+	basis := ac.basis.Get(userEntry + name)
+	return ac.mayStore(name) && (basis == ac.definition(name) || basis != "" && basis == ac.former[name])
 }
 
 // setBasis changes one entry, and removes it if value is "". A unit must be open.

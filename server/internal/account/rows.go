@@ -32,10 +32,9 @@ func (ac *Registry) LoadRow(name, value []byte) error {
 	return nil
 }
 
-// putStored gives a user the rules of a row. Their commands may belong to a library that is loaded later.
+// putStored gives a user the rules of a row.
 func (ac *Registry) putStored(name, rules string) {
-	parser := ac.parser()
-	parser.AllowMissing, parser.Stored = true, true
+	parser := ac.parser().ForStore()
 	next := parser.NewUser(name)
 	delete(ac.Refused, name)
 	if err := parser.Apply(next, strings.Split(rules, " ")); err != nil {
