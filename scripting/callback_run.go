@@ -54,6 +54,7 @@ func (cs *callbacks) init(vm *interpreter, host callbackHost, libs *libraries, v
 		if t := c.Arg(1).Table(); t != nil && t.Get(cs.values.err).IsString() {
 			cs.run.returned = strings.Clone(oneLine(luaarg.WithCode(cs.thrownText(c.Arg(1)))))
 			cs.returned = command.Error(cs.run.returned)
+			cs.event.Private = cs.isPrivate(&lua.Error{Value: c.Arg(1)}, cs.run.returned)
 		}
 	}
 }
@@ -89,6 +90,9 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	failure := cs.state.CallFunction(cb.callback, cs.onResult, cs.handle)
 	if failure != nil && failure.Stop == errRuntime && u.maxRuntime == limit {
 		failure.Stop = errCallbackRuntime
+	}
+	if failure != nil {
+		e.Private = cs.isPrivate(failure, cs.errorMessage(failure))
 	}
 	err := cs.host.finish(failure)
 	if err == nil && cs.returned != nil {

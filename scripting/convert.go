@@ -89,11 +89,14 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	}
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
-		if !r.run.frames.InCommand() || out == r.run.out { // else a script gets it, and has not failed
-			r.countError(text, t.Get(n.ignore).Truthy())
-		}
 		if depth == 0 && out == r.run.out {
 			r.run.returned = text
+		}
+		if out != &r.run.sink { // it leaves the run
+			text = r.shownError(t, text)
+		}
+		if !r.run.frames.InCommand() || out == r.run.out { // else a script gets it, and has not failed
+			r.countError(text, t.Get(n.ignore).Truthy())
 		}
 		out.Error(text)
 		return

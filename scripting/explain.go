@@ -83,7 +83,7 @@ func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
 		}
 		if refusal := r.opt.Triggers.Fire(first, trigger.DryRun); refusal != nil {
 			result.withdraw(r)
-			err, undo = refusal, true
+			err, undo = trigger.Reply(c, r.userOf(c), false, refusal), true
 		}
 	}
 	r.run.save, r.run.undo = save, undo

@@ -20,10 +20,7 @@ func (h apiHost) Debugging() bool                 { return h.session != nil }
 func (h apiHost) Taping() bool                    { return h.taping() }
 func (h apiHost) KeyOnTape(key []byte) string     { return clip(key, keptWordBytes) }
 
-func (h apiHost) Refuse(c *lua.Call, reply string) {
-	defer func() { h.run.raised = nil }() // see hidesError
-	h.throw(c, reply)
-}
+func (h apiHost) Refuse(c *lua.Call, reply string) { h.refuse(c, reply) }
 
 func (h apiHost) Abort(err error) {
 	h.run.undo = true

@@ -36,24 +36,36 @@ type runner interface {
 
 // throw raises an error table, as Redis does for wrong uses of redis functions. Its text has no position.
 func (vm *interpreter) throw(c *lua.Call, msg string) {
+	vm.notePrivate(msg)
+	vm.refuse(c, msg)
+}
+
+// refuse is throw for an error that the running code has worded.
+func (vm *interpreter) refuse(c *lua.Call, msg string) {
 	if d := vm.stepping(); d != nil {
 		d.logError(msg)
 	}
-	c.Throw(vm.errorTable(msg))
+	c.Throw(vm.wordedError(msg))
 }
 
 // errorTable returns the error table for a wrong use of a redis function. errorstats counts it when it
 // becomes a reply.
 func (vm *interpreter) errorTable(msg string) lua.Value {
+	vm.notePrivate(msg)
+	return vm.wordedError(msg)
+}
+
+// wordedError returns the table of an error that the running code has worded.
+func (vm *interpreter) wordedError(msg string) lua.Value {
 	t := vm.state.NewTable(0, 1)
 	t.Set(vm.state, vm.values.err, vm.state.NewText(msg))
-	vm.run.raised = t
 	return lua.TableValue(t)
 }
 
 // countedError returns the error table of a failed command. Its second field says that errorstats has the
 // error already.
 func (vm *interpreter) countedError(msg string) lua.Value {
+	vm.notePrivate(msg)
 	t := vm.state.NewTable(0, 2)
 	t.Set(vm.state, vm.values.err, vm.state.NewText(msg))
 	t.Set(vm.state, vm.values.ignore, lua.Bool(true))

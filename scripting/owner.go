@@ -131,21 +131,6 @@ func (vm *interpreter) checkInspection(c *command.Ctx, f *function) error {
 	return err
 }
 
-// hidesError reports whether the caller must not see the text of the error that ends the run. Code words its own error replies for
-// the caller. A runtime error, or the error of a command, may quote anything that the owner has read. So may that of a bundled function,
-// which package scripts marks with a field.
-func (vm *interpreter) hidesError(e *lua.Error) bool {
-	u := &vm.run
-	if u.script.Owner == "" || e.Stop != nil {
-		return false
-	}
-	t := e.Value.Table()
-	if t != nil && t != u.raised && t.Get(vm.values.ignore).IsNil() && t.GetStr("bundled").IsNil() {
-		return false
-	}
-	return !vm.seesOwner(u.caller, u.script.Owner)
-}
-
 // caller is redis.caller(). It returns the name of the calling ACL user, or nil in a trigger or job.
 func (vm *interpreter) caller(c *lua.Call) int {
 	return c.Return1(vm.tapeValue(c, "redis.caller", func() lua.Value {

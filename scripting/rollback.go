@@ -113,7 +113,7 @@ func (vm *interpreter) rollback(c *lua.Call) int {
 	}
 	vm.run.undo = true
 	if vm.session != nil {
-		c.CallErrorHook(vm.errorTable(msg))
+		c.CallErrorHook(vm.wordedError(msg))
 	}
 	c.State().Stop(command.Error(msg))
 	return 0

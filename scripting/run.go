@@ -69,9 +69,9 @@ type run struct {
 	returned   string // the error that it has returned as its whole reply
 	tape       *tape  // nil: it is neither recorded nor replayed
 	measured   measurement
-	callback   *callback  // nil: a client has called it
-	owned      *library   // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil
-	raised     *lua.Table // the newest result of errorTable
+	callback   *callback // nil: a client has called it
+	owned      *library  // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil
+	private    privateErrors
 
 	used   stateUse
 	frames module.Frames // of the modules' commands that are running
@@ -243,7 +243,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 		if r.opt.Failed != nil && !chosen {
 			r.opt.Failed(reply)
 		}
-		if r.hidesError(err) {
+		if r.hidesError(err, message) {
 			reply = r.scriptError(disclose.Error(message), err)
 		}
 		if v := err.Value; err.Stop == nil && v.IsTable() {
@@ -287,7 +287,8 @@ func (u *run) dropValues() {
 		u.sink.open = nil
 	}
 	u.mostArgs, u.args, u.ctx.Args, u.native, u.sink.result = 0, nil, nil, nil, lua.Nil
-	u.tape, u.owned, u.raised = nil, nil, nil
+	u.tape, u.owned = nil, nil
+	u.private.reset()
 	u.used.reset()
 }
 

@@ -168,6 +168,7 @@ func New(o Options) *Runtime {
 	}
 	r.state.OnSharedWrite(r.sharedWrite)
 	r.state.SetUnmetered(r.unmetered)
+	r.state.OnThrow(r.noteThrown)
 	r.libs.keepers = r.state.Keepers()
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
-	"github.com/evald/evald/engine/command/disclose"
 	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/acl"
 )
@@ -238,13 +237,10 @@ func (h *callbackHost) runsAs(owner string) {
 	}
 }
 
-// refusalFor returns what c may see of a trigger's error. A trigger words it for the writer, so it may quote what a function has written
-// as its owner. Triggers see only the net change of a unit, so one such function is enough to redact the error of a transaction.
+// refusalFor returns what c may see of a trigger's error. Triggers see only the net change of a unit, so one function that has run as
+// its owner is enough to redact the error of a transaction.
 func (h *callbackHost) refusalFor(c *conn, err error) string {
-	if h.s.running.asOther && !disclose.AllData(&command.Ctx{Env: &h.s.env, Client: c}) {
-		return trigger.Redact(err)
-	}
-	return err.Error()
+	return trigger.Reply(&command.Ctx{Env: &h.s.env, Client: c}, c.User.Name, h.s.running.asOther, err).Error()
 }
 
 // removalBatch returns how many keys one unit expires or evicts. A callback may be slow, so with triggers the loop looks at

@@ -19,6 +19,9 @@ func (t *Thread) throw(v Value) { t.throwAs(v, false) }
 func (t *Thread) throwAs(v Value, deliberate bool) {
 	s := t.s
 	v = v.clean()
+	if s.onThrow != nil {
+		s.onThrow(v, deliberate)
+	}
 	if h := t.handler; h >= 0 && s.stopErr == nil {
 		t.reserve(2)
 		top := t.top
@@ -39,6 +42,9 @@ func (t *Thread) throwAs(v Value, deliberate bool) {
 	}
 	t.raise(v, deliberate)
 }
+
+// OnThrow sets a function that sees every error before a handler or pcall does. Its second argument is Error.Deliberate.
+func (s *State) OnThrow(f func(v Value, deliberate bool)) { s.onThrow = f }
 
 // raise raises v without calling a handler.
 func (t *Thread) raise(v Value, deliberate bool) {

@@ -46,6 +46,8 @@ type State struct {
 	keepers   Keepers
 	unmetered func(work func())
 	reuseMode ReuseMode
+
+	onThrow func(v Value, deliberate bool) // see OnThrow; may be nil
 }
 
 // runState is the part of a State that belongs to one run. Suspend saves it and Resume restores it. A field that other runs or the host

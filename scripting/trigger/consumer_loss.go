@@ -33,8 +33,8 @@ func (d *Dispatcher) GuardStream(c *command.Ctx, s *stream.Stream, adds bool, tr
 		}
 		trim.Keep(next)
 		if adds && d.overfull(s, g, trim) && (d.hasJob(b, key) || d.host.Muted(c)) { // see follow for an XADD that makes the job
-			return trim, d.fail(b, "LAG the stream cannot be trimmed, and its waiting entries take more than "+
-				itoa(d.host.MaxBacklogMemory())+" bytes")
+			return trim, command.Error(d.fail(b, "LAG the stream cannot be trimmed, and its waiting entries take more than "+
+				itoa(d.host.MaxBacklogMemory())+" bytes").Error())
 		}
 	}
 	return trim, nil

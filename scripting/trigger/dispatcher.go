@@ -4,7 +4,6 @@ package trigger
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/evald/evald/engine"
@@ -216,6 +215,9 @@ func (d *Dispatcher) drain(from, depth int) error {
 						break
 					}
 					if err := d.react(b, k, i, step, depth); err != nil {
+						if refusal, ok := err.(*refusal); ok && depth > 0 {
+							refusal.indirect = append([]byte{}, k.Name...)
+						}
 						return err
 					}
 				}
@@ -333,11 +335,14 @@ func (d *Dispatcher) call(b *binding, e *Event) error {
 	if e.Owner == nil {
 		return d.fail(b, "ERR the owner of library '"+b.library+"' no longer exists: see TRIGGER OWNER")
 	}
+	e.Private = false
 	err := b.Call(e)
 	d.spent += e.CPUTime
 	d.count(&b.calls, 1)
 	if err != nil {
-		return d.fail(b, err.Error())
+		refusal := d.fail(b, err.Error())
+		refusal.private = e.Private
+		return refusal
 	}
 	return nil
 }
@@ -350,31 +355,6 @@ func (d *Dispatcher) count(counter *int64, n int64) {
 	if d.mode&DryRun == 0 {
 		*counter += n
 	}
-}
-
-// maxErrorText is how many bytes of a callback's error are replied and kept.
-const maxErrorText = 1000
-
-// fail counts a failure and returns its reply, which keeps the error code in front.
-func (d *Dispatcher) fail(b *binding, text string) error {
-	text = text[:min(len(text), maxErrorText)] + " (" + string(b.Kind) + " " + b.Name + ")"
-	if d.mode&DryRun == 0 {
-		b.errors++
-		b.lastError = text
-		if d.redact {
-			b.lastError = disclose.Error(text)
-		}
-	}
-	return command.Error(text)
-}
-
-// Redact returns an error of Fire without data. Its code remains, and the kind and name that fail has appended.
-func Redact(err error) string {
-	text, source := err.Error(), ""
-	if i := strings.LastIndex(text, " ("); i >= 0 {
-		source = text[i:]
-	}
-	return disclose.Error(text) + source
 }
 
 // report passes a failure to the host.

@@ -29,6 +29,7 @@ type Event struct {
 	Urgent bool // an eviction has caused it, and writers wait for the memory
 
 	CPUTime int64 // ns that the callback has taken; the call sets it
+	Private bool  // the callback's error may quote any data of its owner; the call sets it
 }
 
 // A Value is the old or new value of a trigger's key. Its methods are those of engine.Version. The zero Value is absent.

@@ -43,6 +43,12 @@ func AllData(c *command.Ctx) bool {
 	return call.Spec != nil && c.Client.ReadsAllKeys(&call)
 }
 
+// Value reports whether the client may read the value of one key, whatever its type.
+func Value(c *command.Ctx, key []byte) bool {
+	dump := c.Env.Table.FindDeclared([]byte("dump"))
+	return dump != nil && Permitted(c, dump, []byte("dump"), key)
+}
+
 // Code returns the first word of an error if that looks like a code, and not like data.
 func Code(message string) string {
 	const longest = 32
