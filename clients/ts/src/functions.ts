@@ -4896,10 +4896,10 @@ local function lengthen(key, ttl)
   return ttl
 end
 
--- wake tells waiters on the channel, if there is one. They poll too: a message may be missed.
+-- wake tells waiters on the channel, if there is one. They poll too, so a user who may not publish must not fail the call.
 local function wake(channel, message)
   if channel then
-    redis.call('SPUBLISH', channel, message)
+    redis.pcall('SPUBLISH', channel, message)
   end
 end
 
@@ -10882,10 +10882,10 @@ local function lengthen(key, ttl)
   return ttl
 end
 
--- wake tells waiters on the channel, if there is one. They poll too: a message may be missed.
+-- wake tells waiters on the channel, if there is one. They poll too, so a user who may not publish must not fail the call.
 local function wake(channel, message)
   if channel then
-    redis.call('SPUBLISH', channel, message)
+    redis.pcall('SPUBLISH', channel, message)
   end
 end
 
