@@ -11,7 +11,8 @@ type Stock struct {
 	keys []string // stock, holds, qty
 }
 
-// NewStock returns the stock of that name. The number of free units is the plain key stock:{name}: SET it.
+// NewStock returns the stock of that name. The number of free units is the plain key stock:{name}: SET it. A server that evicts
+// protects that key from its first reservation on, or once a script has passed it to redis.protect.
 func NewStock(c *Client, name string) *Stock {
 	return &Stock{c, []string{tagged("stock", name), tagged("stock", name, "holds"), tagged("stock", name, "qty")}}
 }

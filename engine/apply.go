@@ -166,6 +166,8 @@ func (a *Applier) Delete(key []byte) {
 	case rowState:
 		if string(key) == originRow { // Repair: its first commit has failed
 			a.ks.applyOrigin(nil)
+		} else if string(key) == recognizedRow {
+			a.ks.applyRecognized(false)
 		}
 		a.fail(key, a.ks.applyPin(key, false))
 	default:
@@ -218,6 +220,8 @@ func (a *Applier) state(key, value []byte) error {
 		return a.ks.applyLink(value)
 	case originRow:
 		a.ks.applyOrigin(value)
+	case recognizedRow:
+		a.ks.applyRecognized(true)
 	case formatRow:
 		a.ks.applyFormat(value)
 	case string(swapRow):
@@ -277,6 +281,7 @@ func (a *Applier) setHeader(key, value []byte) error {
 	e = db.resize(e, r.kind, len(r.value), 0)
 	copy(entryValue(e), r.value)
 	*entryMeta(e) = *entryMeta(e)&^flagGrown | r.flags&flagGrown
+	db.setMark(e, r.marked)
 	db.timedHashes.update(e)
 	db.named(e)
 	return nil

@@ -82,13 +82,15 @@ func blockSize(n int) int {
 	return sizeClass(largeBytes + n)
 }
 
-// The second word of an entry says where it lies and whether it is on the list of retired entries.
+// The second word of an entry says where it lies and whether it is on the list of retired entries. It also has the one flag of the key for
+// which the first word has no bit left.
 const (
 	blockPlace     = 1<<16 - 1 // in 8 bytes from the begin of its page; 0: it is large
 	blockListed    = 1 << 16   // on the list
 	blockRetired   = 1 << 17   // not yet in the table, or no longer. Undo may bring it back
 	blockKept      = 1 << 18   // undo refers to it
 	blockSuspended = 1 << 19   // undo of a suspended unit refers to it
+	blockMarked    = 1 << 20   // see protect.go; a block that replaces this one inherits it
 )
 
 func entryBlockWord(e entry) *uint32 { return word(e, 4) }

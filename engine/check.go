@@ -74,11 +74,11 @@ func (c *checker) database(db *DB) {
 		if entryHas(e, flagTTL) {
 			timed++
 		}
-		if db.protects(entryKey(e)) {
+		if db.protects(e) {
 			protected.add(e, 1)
 		}
 		if entryKind(e).big() {
-			if _, listed := c.ks.objects.protected[entryObject(e)]; listed != db.protects(entryKey(e)) {
+			if _, listed := c.ks.objects.protected[entryObject(e)]; listed != db.protects(e) {
 				c.fault("db %d: key %.80q and its object differ in protection", db.index, entryKey(e))
 			}
 		}

@@ -138,7 +138,7 @@ func (ks *Keyspace) checkReadAll() {
 func (ks *Keyspace) checkWrite(t *touch) {
 	for _, a := range ks.suspended {
 		switch f := &a.sets; t.kind {
-		case touchEntry, touchModified, touchAside:
+		case touchEntry, touchModified, touchAside, touchMark:
 			if f.all || f.wroteAll {
 				panic(Conflict{})
 			}
@@ -209,7 +209,7 @@ func (ks *Keyspace) updateSets() *accessSets {
 			*entryBlockWord(t.old) |= blockSuspended
 		}
 		switch t.kind {
-		case touchEntry, touchModified, touchAside:
+		case touchEntry, touchModified, touchAside, touchMark:
 			f.keys[ks.keyHash(t.db, ks.span(t.name))] = true
 			f.wrote = true
 		case touchElement: // an unfinished command may not have touched the key itself yet
@@ -267,7 +267,7 @@ func (ks *Keyspace) detach(f *accessSets) bool {
 	u := &ks.unit
 	for i := range u.first {
 		switch t := ks.turn.touches.At(i); t.kind {
-		case touchEntry, touchModified, touchAside:
+		case touchEntry, touchModified, touchAside, touchMark:
 			if f.wroteAll || f.keys[ks.keyHash(t.db, ks.span(t.name))] {
 				return false
 			}

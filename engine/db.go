@@ -239,13 +239,14 @@ func (db *DB) restorePart(key, saved []byte) {
 	*entryMeta(e) = *entryMeta(e)&^(flagDirty|flagGrown) | meta&(flagDirty|flagGrown)
 }
 
-// swapBlock replaces the block e by c, which has the same key. The expiry heap and the memory count follow.
+// swapBlock replaces the block e by c, which has the same key. The mark, the expiry heap and the memory count follow.
 func (db *DB) swapBlock(e, c entry) {
 	if old := db.dict.Replace(entryKey(c), c); old != e {
 		panic("engine: swapBlock of an entry that is not in its table")
 	}
 	db.blocks.retire(e)
 	revive(c)
+	*entryBlockWord(c) |= *entryBlockWord(e) & blockMarked
 	db.account(e, -1)
 	db.account(c, 1)
 	db.ks.unit.held += db.ks.replaced(e, c)

@@ -126,6 +126,7 @@ type headerRow struct {
 	key    []byte
 	kind   Kind
 	flags  uint32 // flagTTL and flagGrown
+	marked bool
 	expire int64  // unix ms, 0: never
 	value  []byte // of a small kind; for a big one room for the object's index
 	home   home   // of the object
@@ -144,7 +145,7 @@ func (ks *Keyspace) parseHeader(key, value []byte) (r headerRow, err error) {
 	}
 	r.db, r.key, r.kind = ks.byID[key[1]], key[4:], Kind(value[0])
 	flags := value[1]
-	if r.kind >= kindCount || flags&^(rowTTL|rowGrown) != 0 {
+	if r.kind >= kindCount || flags&^(rowTTL|rowGrown|rowMarked) != 0 {
 		return r, errors.New("unknown kind of value")
 	}
 	value = value[2:]
@@ -157,6 +158,7 @@ func (ks *Keyspace) parseHeader(key, value []byte) (r headerRow, err error) {
 	if flags&rowGrown != 0 {
 		r.flags |= flagGrown
 	}
+	r.marked = flags&rowMarked != 0
 	if r.db.id == hiddenID && !validRecord(&r) {
 		return r, errors.New("bad hidden record")
 	}
@@ -180,6 +182,9 @@ func (r *headerRow) entry(b *blocks, access uint32) entry {
 	copy(entryValue(e), r.value)
 	if r.flags&flagTTL != 0 {
 		setEntryExpire(e, r.expire)
+	}
+	if r.marked {
+		*entryBlockWord(e) |= blockMarked
 	}
 	setEntryAccess(e, access)
 	return e

@@ -22,7 +22,7 @@ func (ks *Keyspace) Digest() (sum [32]byte) {
 			buf = append(buf[:0], byte(db.index))
 			field(entryKey(e))
 			buf = append(buf, byte(entryKind(e)), byte(*entryMeta(e)&(flagTTL|flagGrown)))
-			if db.pins.has(entryKey(e)) {
+			if db.marked(e) {
 				buf = append(buf, pinRow...)
 			}
 			buf = binary.BigEndian.AppendUint64(buf, uint64(entryExpire(e)))

@@ -11,7 +11,7 @@ import (
 // a million small objects which the garbage collector never looks into. Layout, little endian:
 //
 //	0   uint32  meta: kind (bits 0-3), flags (bits 4-7), access clock (bits 8-31: LRU seconds, or LFU minutes and counter)
-//	4   uint32  its place in memory: see blocks.go
+//	4   uint32  its place in memory, and the mark against eviction: see blocks.go
 //	8   uint32  value length
 //	12  uint32  key length
 //	16          key
@@ -197,7 +197,8 @@ func (b *blocks) entryOf(block []byte) entry {
 // copied returns a new block for an entry of n bytes that begins like another.
 func (b *blocks) copied(from []byte, n int) entry {
 	e := b.alloc(n)
-	*word(e, 0) = binary.LittleEndian.Uint32(from) // the place in memory, which follows, is its own
+	*word(e, 0) = binary.LittleEndian.Uint32(from)
+	*entryBlockWord(e) |= binary.LittleEndian.Uint32(from[4:]) & blockMarked // the place in memory is its own
 	copy(unsafe.Slice((*byte)(e), n)[8:], from[8:])
 	return e
 }

@@ -67,12 +67,13 @@ type evictPool struct {
 	nextDB     int  // for the random policies: databases take turns
 	missed     bool // see EvictMissed
 	avoided    bool // see EvictAvoided
+	backlogs   int  // streams with a backlog that were drawn since the last victim
 }
 
 // Evict removes keys by the policy until the data takes at most limit bytes or max keys are gone. Each step
 // samples so many keys of every database. Evict returns the number of removed keys and whether the limit is
-// met. It gives up when no key qualifies. Protected keys never do. A key that Keep claims is pinned
-// instead of removed, and counts as one of max and of the result.
+// met. It gives up when no key qualifies. Protected keys never do, nor streams with a backlog. Until RecognizeStored is complete, a key
+// may turn out to need protection. It then counts as one of max and of the result.
 //
 // The caller surrounds it with a unit of its own: the removals are ordinary deletes with "evicted" events.
 func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int) (n int, ok bool) {
@@ -89,13 +90,13 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 		if e == nil {
 			return n, false
 		}
+		ks.pool.backlogs = 0
 		if len(ks.suspended) > 0 && db.usedBySuspended(e) {
 			avoided++
 			ks.pool.avoided = true
 			continue
 		}
-		if ks.keeps(db, e) {
-			db.changePin(entryKey(e), true)
+		if !ks.recognition.done && db.recognize(e) {
 			n++
 			continue
 		}
@@ -111,33 +112,6 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 		n++
 	}
 	return n, true
-}
-
-// A Victim is a key that eviction has chosen. Its methods note neither a read nor an access.
-type Victim struct {
-	db *DB
-	e  entry
-}
-
-// Key returns the name.
-func (v Victim) Key() []byte { return entryKey(v.e) }
-
-// Type returns the type of the value.
-func (v Victim) Type() Type { return entryKind(v.e).Type() }
-
-// Size returns about how many bytes the value takes.
-func (v Victim) Size() int { return (&value{db: v.db, e: v.e}).size() }
-
-// Expires reports whether the key has a TTL.
-func (v Victim) Expires() bool { return entryExpire(v.e) != 0 }
-
-// Hash opens a key of the victim's database for reading. The result is empty unless that is a hash.
-func (v Victim) Hash(key []byte) Hash {
-	e := v.db.dict.Find(key)
-	if e == nil || entryKind(e).Type() != TypeHash {
-		return Hash{}
-	}
-	return Hash{value{db: v.db, key: entryKey(e), e: e}}
 }
 
 // maxAvoided is how often Evict finds a key of a suspended unit before it gives up.
@@ -179,7 +153,7 @@ func (ks *Keyspace) victim(samples int) (*DB, entry) {
 			c := p.candidates[last]
 			p.candidates = p.candidates[:last] // offer uses the key's memory again
 			db := ks.byID[c.db]
-			if e := db.dict.Find(c.key); e != nil && !db.protects(c.key) && !db.idle(e) &&
+			if e := db.dict.Find(c.key); e != nil && !db.protects(e) && !db.idle(e) && !db.hasBacklog(e) &&
 				(!p.policy.volatile() || entryHas(e, flagTTL)) {
 				return db, e
 			}
@@ -187,11 +161,22 @@ func (ks *Keyspace) victim(samples int) (*DB, entry) {
 	}
 }
 
-// maxDraws bounds the search for one unprotected key.
-const maxDraws = 256
+const (
+	maxDraws    = 256 // bounds the search for one unprotected key
+	drawsPerKey = 8   // bounds it in a small database
+
+	// Streams with a backlog are not counted. Once so many were drawn in a row, eviction assumes that no other key is left.
+	maxBacklogs = 256
+)
+
+func (db *DB) hasBacklog(e entry) bool {
+	ks := db.ks
+	return entryKind(e) == KindStream && ks.HasBacklog != nil &&
+		ks.HasBacklog(db.index, entryKey(e), ks.objects.at(entryObject(e)).v.(*bigStream).s)
+}
 
 // sample returns a random key that the policy may remove. It returns nil if there is none, or if it has drawn only
-// protected keys.
+// keys that must stay.
 func (db *DB) sample(policy EvictPolicy) entry {
 	n, protected := db.dict.Len(), db.protected.keys+int(db.slots.idle.evictable)
 	if policy.volatile() {
@@ -200,14 +185,18 @@ func (db *DB) sample(policy EvictPolicy) entry {
 	if n == protected {
 		return nil
 	}
-	for range maxDraws {
+	for range min(maxDraws, drawsPerKey*n) {
 		var e entry
 		if policy.volatile() {
 			e = db.ttl.items.At(int(db.ks.random() % uint64(n))).t.entry()
 		} else {
 			e = db.dict.Random(db.ks.random)
 		}
-		if protected == 0 || !db.protects(entryKey(e)) && !db.idle(e) {
+		switch {
+		case protected > 0 && (db.protects(e) || db.idle(e)):
+		case db.hasBacklog(e):
+			db.ks.pool.backlogs++
+		default:
 			return e
 		}
 	}
@@ -217,7 +206,10 @@ func (db *DB) sample(policy EvictPolicy) entry {
 
 // EvictMissed reports whether the last Evict failed to find keys that qualify among many protected ones. Another call
 // may find them.
-func (ks *Keyspace) EvictMissed() bool { return ks.pool.missed }
+func (ks *Keyspace) EvictMissed() bool { return ks.pool.missed && ks.pool.backlogs < maxBacklogs }
+
+// EvictAwaitsConsumers reports whether the last Evict has found only streams with a backlog, which it can take once they are consumed.
+func (ks *Keyspace) EvictAwaitsConsumers() bool { return ks.pool.missed && ks.pool.backlogs > 0 }
 
 // EvictAvoided reports whether the last Evict has left keys because a suspended unit uses them.
 func (ks *Keyspace) EvictAvoided() bool { return ks.pool.avoided }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/siphash"
 )
 
@@ -48,10 +49,10 @@ type Keyspace struct {
 	OnTouchRow func(name []byte)
 	// OnChange, if set, is told what a unit has changed when it ends, and of named rows at once. It must not use the keyspace.
 	OnChange func(Dependency)
-	// Keep, if set, reports whether a key that is about to be evicted must be protected instead.
-	Keep func(Victim) bool
-	// Evicting says that the server has a memory limit and an eviction policy.
-	Evicting bool
+	// Recognizer, if set, protects a key that may have lost its mark, or has never had one, if it can tell that a function needs it.
+	Recognizer func(Probe)
+	// HasBacklog, if set, reports whether entries of a stream wait for a consumer. Such a stream is not evicted.
+	HasBacklog func(db int, key []byte, s *stream.Stream) bool
 
 	Limits Limits
 	Codecs ModuleCodecs
@@ -155,6 +156,8 @@ type Keyspace struct {
 	hashCounts hashCounts
 	fieldCopy  []byte // a name or a value from an inline hash that is being changed
 	repack     repackPass
+
+	recognition recognition
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.

@@ -105,6 +105,8 @@ func (l *Loader) state(key, value []byte) error {
 		return ks.applyLink(value)
 	case originRow:
 		ks.applyOrigin(value)
+	case recognizedRow:
+		ks.applyRecognized(true)
 	case formatRow:
 		ks.applyFormat(value)
 	case string(swapRow):

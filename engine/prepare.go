@@ -217,7 +217,7 @@ func (ks *Keyspace) discardPrepared() {
 // markHeadersDirty sets the flags again that encoding the running unit's touches has cleared.
 func (ks *Keyspace) markHeadersDirty() {
 	for i := ks.unit.first; i < ks.turn.touches.Len(); i++ {
-		if t := ks.turn.touches.At(i); t.kind == touchEntry {
+		if t := ks.turn.touches.At(i); t.kind == touchEntry || t.kind == touchMark {
 			if e := ks.byID[t.db].dict.Find(ks.span(t.name)); e != nil {
 				*entryMeta(e) |= flagDirty
 			}

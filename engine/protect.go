@@ -1,22 +1,14 @@
 package engine
 
-// This file decides which keys eviction must leave alone, and counts them. A key is protected by the prefix of its
-// name, or by a pin, which lasts until the key is removed.
-//
-// A pin is a state row rather than a flag in the key's header: releases that do not know pins store, copy and replicate
-// such rows without reading them. If one of them removes a pinned key, the pin stays until the name is removed again.
+// This file decides which keys eviction must leave alone, and counts them. A key is protected by the prefix of its name, or by a mark. That
+// is a flag of its entry and its header row, so it costs no memory and lasts until the key is removed.
 
 import (
 	"bytes"
-	"errors"
 	"slices"
+
+	"github.com/evald/evald/engine/storeformat"
 )
-
-// pinRow begins the row of a pin. The database id and the key follow; the value is empty.
-const pinRow = "!pin"
-
-// pinOverhead is about what a pin takes in its map, without the name.
-const pinOverhead = 40
 
 // prefixSet matches names against a few prefixes.
 type prefixSet struct {
@@ -36,20 +28,6 @@ func (p *prefixSet) matches(key []byte) bool {
 	return false
 }
 
-// pinSet holds the pinned names of one database.
-type pinSet struct {
-	names map[string]struct{}
-	bytes int64
-}
-
-func (p *pinSet) has(key []byte) bool {
-	if len(p.names) == 0 {
-		return false
-	}
-	_, ok := p.names[string(key)]
-	return ok
-}
-
 // tally counts entries.
 type tally struct {
 	keys, volatile int
@@ -64,8 +42,13 @@ func (t *tally) add(e entry, sign int) {
 	}
 }
 
-func (db *DB) protects(key []byte) bool {
-	return db.ks.prefixes.matches(key) && db.id != hiddenID || db.pins.has(key)
+func entryMarked(e entry) bool { return *entryBlockWord(e)&blockMarked != 0 }
+
+// marked reports whether e is protected whatever its name.
+func (db *DB) marked(e entry) bool { return entryMarked(e) || db.pins.has(entryKey(e)) }
+
+func (db *DB) protects(e entry) bool {
+	return db.marked(e) || db.ks.prefixes.matches(entryKey(e)) && db.id != hiddenID
 }
 
 // account adds e to the database's memory counts (sign 1) or takes it out of them (sign -1).
@@ -75,7 +58,7 @@ func (db *DB) account(e entry, sign int) {
 	if db.id == hiddenID {
 		db.ks.queueOf(entryKey(e)).account(e, sign)
 	}
-	if db.protects(entryKey(e)) {
+	if db.protects(e) {
 		db.protected.add(e, sign)
 	}
 	if db.ks.shard != nil {
@@ -87,7 +70,7 @@ func (db *DB) account(e entry, sign int) {
 func (db *DB) classifyObject(e entry) {
 	switch {
 	case !entryKind(e).big():
-	case db.protects(entryKey(e)):
+	case db.protects(e):
 		db.ks.objects.protected[entryObject(e)] = struct{}{}
 	default:
 		delete(db.ks.objects.protected, entryObject(e))
@@ -98,7 +81,7 @@ func (db *DB) classifyObject(e entry) {
 func (db *DB) recountProtected() {
 	db.protected, db.slots = tally{}, slotCounts{}
 	db.dict.All(func(e entry) bool {
-		if db.protects(entryKey(e)) {
+		if db.protects(e) {
 			db.protected.add(e, 1)
 		}
 		if db.ks.shard != nil {
@@ -138,14 +121,11 @@ func (ks *Keyspace) Protected() (keys int, size int64) {
 	return keys, size
 }
 
-// Protect keeps key from being evicted until it is removed. Unless a prefix protects it anyway, the key must exist and
-// the running unit must have changed it: so the checks of that write, and its conflicts with other units, cover the
-// pin too. searched is the number of touches that Protect looked at.
+// Protect keeps key from being evicted until it is removed. The key must exist and the running unit must have changed it, so that the
+// permission checks of that write cover the mark too. Otherwise ok says whether a prefix protects the key. searched is the number of
+// touches that Protect looked at.
 func (db *DB) Protect(key []byte) (ok bool, searched int) {
 	ks := db.ks
-	if ks.prefixes.matches(key) {
-		return true, 0
-	}
 	for i := ks.turn.touches.Len() - 1; i >= ks.unit.first && !ok; i-- {
 		t := ks.turn.touches.At(i)
 		ok = (t.kind == touchEntry || t.kind == touchModified) && t.db == uint8(db.id) && bytes.Equal(ks.span(t.name), key)
@@ -153,76 +133,51 @@ func (db *DB) Protect(key []byte) (ok bool, searched int) {
 	}
 	e := db.dict.Find(key)
 	if !ok || e == nil {
-		return false, searched
+		return ks.prefixes.matches(key), searched
 	}
-	// A pin costs a row, and Evict pins what Keep claims. But those late pins exceed maxmemory, so an evicting server pins now.
-	if !db.pins.has(key) && (ks.Evicting || !ks.keeps(db, e)) {
-		db.changePin(key, true)
+	if ks.storesMarks() || !ks.prefixes.matches(key) { // a pin costs a row
+		db.changeMark(e, true)
 	}
 	return true, searched
 }
 
-func (ks *Keyspace) keeps(db *DB, e entry) bool { return ks.Keep != nil && ks.Keep(Victim{db, e}) }
+func (ks *Keyspace) storesMarks() bool { return ks.localFormat() >= storeformat.V14 }
 
-// changePin is setPin with a touch.
-func (db *DB) changePin(key []byte, pinned bool) {
-	if db.pins.has(key) == pinned {
+// changeMark marks or unmarks e as part of the running unit. The value stays, so WATCH, triggers, views and the change feed see nothing.
+func (db *DB) changeMark(e entry, marked bool) {
+	ks, key := db.ks, entryKey(e)
+	if !ks.storesMarks() {
+		db.changePin(key, marked)
 		return
 	}
-	db.ks.record(touch{kind: touchPin, db: uint8(db.id), had: !pinned, name: db.ks.save(key)})
-	db.ks.unit.bytes += len(pinRow) + 1 + len(key)
-	db.setPin(key, pinned)
+	db.changePin(key, false)
+	if entryMarked(e) == marked {
+		return
+	}
+	clean := !entryHas(e, flagDirty)
+	ks.record(touch{kind: touchMark, db: uint8(db.id), had: !marked, made: clean, name: ks.save(key)})
+	if clean {
+		ks.unit.bytes += headerBytes + len(key) + len(entryValue(e))
+	}
+	*entryMeta(e) |= flagDirty
+	ks.wantFormat = max(ks.wantFormat, storeformat.V14)
+	db.setMark(e, marked)
 }
 
-// setPin pins or unpins a name, whether or not the key exists: rows arrive in either order.
-func (db *DB) setPin(key []byte, pinned bool) {
-	p := &db.pins
-	if p.has(key) == pinned {
-		return
+func (db *DB) undoMark(t *touch) {
+	e := db.dict.Find(db.ks.span(t.name))
+	if t.made {
+		*entryMeta(e) &^= flagDirty
 	}
-	e := db.dict.Find(key)
-	if e != nil {
+	db.setMark(e, t.had)
+}
+
+// setMark changes the mark of an entry that is in the table.
+func (db *DB) setMark(e entry, marked bool) {
+	if entryMarked(e) != marked {
 		db.account(e, -1)
-	}
-	if pinned {
-		if p.names == nil {
-			p.names = map[string]struct{}{}
-		}
-		p.names[string(key)] = struct{}{}
-		p.bytes += int64(len(key)) + pinOverhead
-	} else {
-		delete(p.names, string(key))
-		p.bytes -= int64(len(key)) + pinOverhead
-	}
-	if e != nil {
+		*entryBlockWord(e) ^= blockMarked
 		db.account(e, 1)
-	}
-	if e != nil && entryKind(e).big() && db.hasObject(e) {
 		db.classifyObject(e)
 	}
-}
-
-// unpinAll removes the pins one by one, because followers of older releases refuse a range delete of state rows.
-func (db *DB) unpinAll() {
-	for name := range db.pins.names {
-		db.changePin([]byte(name), false)
-	}
-	db.pins.names = nil // a map does not shrink
-}
-
-func pinKey(dst []byte, db int, key []byte) []byte {
-	return append(append(append(dst, pinRow...), byte(db)), key...)
-}
-
-// applyPin takes a state row that was set or deleted. It ignores those that are not pins, which belong to the store.
-func (ks *Keyspace) applyPin(row []byte, pinned bool) error {
-	name, ok := bytes.CutPrefix(row, []byte(pinRow))
-	if !ok {
-		return nil
-	}
-	if len(name) == 0 || int(name[0]) >= len(ks.dbs) {
-		return errors.New("bad database id: was the store made with more databases?")
-	}
-	ks.byID[name[0]].setPin(name[1:], pinned)
-	return nil
 }

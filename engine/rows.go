@@ -10,7 +10,8 @@ import (
 // integers in row keys are big-endian. Layout, by the first byte of the row key:
 //
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
-//	"!pin" db u8, key                      the key is never evicted, see protect.go
+//	"!pin" db u8, key                      before format 14: the key is never evicted, see pin.go
+//	"!recognized"                          no key is left for RecognizeStored, see recognize.go
 //	"!link"                                the position in the stream of a Redis primary, see link.go
 //	"!origin"                              where the data came from, see origin.go
 //	"!slots"                               the slots of a shard, see ownership.go
@@ -28,8 +29,9 @@ const (
 	rowChunk   = 'n'
 	rowElement = 'o'
 
-	rowTTL   = 1 // header flags
-	rowGrown = 2
+	rowTTL    = 1 // header flags
+	rowGrown  = 2
+	rowMarked = 4
 )
 
 var (
@@ -171,6 +173,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.encodeChunks(w)
 		ks.encodeLink(w)
 		ks.encodeOrigin(w)
+		ks.encodeRecognized(w)
 		ks.encodeOwnership(w)
 		ks.encodeFormat(w)
 		w.Set(stateRow, ks.stateValue())
@@ -287,7 +290,7 @@ func (ks *Keyspace) encodeTouches(w RowWriter) {
 func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 	b := &ks.rowBuf
 	switch t.kind {
-	case touchEntry:
+	case touchEntry, touchMark:
 		db, key := ks.byID[t.db], ks.span(t.name)
 		e := db.dict.Find(key)
 		if e == nil {
@@ -355,6 +358,9 @@ func (ks *Keyspace) headerValue(dst []byte, e entry) []byte {
 	}
 	if entryHas(e, flagGrown) {
 		flags |= rowGrown
+	}
+	if entryMarked(e) {
+		flags |= rowMarked
 	}
 	dst = append(dst, byte(kind), flags)
 	if flags&rowTTL != 0 {

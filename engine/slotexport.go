@@ -29,8 +29,9 @@ const (
 	recordContinues // the elements add to those sent before
 	recordComplete  // the value now has its length
 	recordGrown
-	recordPinned
+	recordMarked
 	recordPacked
+	recordRecognized // the source has completed RecognizeStored
 )
 
 const (
@@ -153,7 +154,7 @@ func (x *Exporter) setLeft(c *objectCopy, left int64) {
 func (x *Exporter) note(t *touch) {
 	ks := x.ks
 	switch t.kind {
-	case touchEntry, touchPin:
+	case touchEntry, touchPin, touchMark:
 		db, key := ks.byID[t.db], ks.span(t.name)
 		if t.db == hiddenID {
 			if e := db.dict.Find(key); e != nil && db.within(e, &x.slots) {
@@ -279,8 +280,11 @@ func (x *Exporter) send(db *DB, e entry) {
 	if entryHas(e, flagGrown) {
 		flags |= recordGrown
 	}
-	if db.pins.has(entryKey(e)) {
-		flags |= recordPinned
+	if db.marked(e) {
+		flags |= recordMarked
+	}
+	if x.ks.recognition.done {
+		flags |= recordRecognized
 	}
 	x.out[at] = flags
 }

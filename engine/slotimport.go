@@ -130,7 +130,12 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 		db.insert(e)
 	}
 	setEntryAccess(e, access)
-	db.changePin(h.key, flags&recordPinned != 0 && db.id != hiddenID)
+	if db.id != hiddenID {
+		db.changeMark(e, flags&recordMarked != 0)
+		if flags&recordRecognized == 0 {
+			im.ks.recognition.restart(false)
+		}
+	}
 	if !h.kind.big() {
 		return nil
 	}

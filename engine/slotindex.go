@@ -128,7 +128,7 @@ func (db *DB) countSlot(e entry, sign int) {
 	if entryHas(e, flagTTL) {
 		d.volatile = d.keys
 	}
-	if !db.protects(entryKey(e)) {
+	if !db.protects(e) {
 		d.evictable, d.evictableVolatile = d.keys, d.volatile
 	}
 	if db.slots.bySlot == nil {

@@ -24,6 +24,7 @@ const (
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it
 	touchNamed                     // a named row that is not a key: function library, script, ACL user ...
 	touchPin                       // a key was pinned, or unpinned (had): its pin row
+	touchMark                      // a key was marked, or unmarked (had): its header row
 	touchRange                     // a range of elements of a list or stream was removed: see ranges.go
 	touchWhole                     // an object was made with its elements: all their rows
 	touchBase                      // a long string was written as a whole: its base row
@@ -37,7 +38,7 @@ type touch struct {
 	kind    touchKind
 	db      uint8  // id of the database
 	had     bool   // element: it existed before; object, entry: it was removed (not made or changed); patch: prev is set
-	made    bool   // entry: the key was absent
+	made    bool   // entry: the key was absent; mark: the entry was not dirty
 	mute    bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
 	part    bool   // entry: prev holds the part of a large string that changes, see changePart
 	single  bool   // removed object, rows: only the row that is the prefix itself goes, which needs no range delete
@@ -374,6 +375,8 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			ks.undoBuffer(t)
 		case touchPin:
 			ks.byID[t.db].setPin(ks.span(t.name), t.had)
+		case touchMark:
+			ks.byID[t.db].undoMark(t)
 		case touchSwap:
 			ks.swap(ks.byID[t.db], ks.byID[t.id])
 		case touchShape, touchNamed, touchRange:

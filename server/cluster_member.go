@@ -81,6 +81,7 @@ func (s *Server) refreshView() {
 // setLeads says whether this node leads from now on.
 func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following = leads, !leads
+	s.ks.RestartRecognition()
 	s.repl.LeadershipChanged()
 	s.live.disconnectAll()
 	s.clock.SetLeads(leads)

@@ -194,7 +194,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"lua_compile_abandoned_loops", in.Compiler.Abandoned, "lua_compile_failures", in.Compiler.Failures,
 	)
 	protectedKeys, protectedBytes := s.ks.Protected()
-	info.Fields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,
+	info.Fields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys, "recognized_keys", s.ks.Recognized(),
 		"search_stopped_indexes", s.indexes.Stopped(), "search_building_indexes", s.indexes.Building())
 	info.Fields(b,
 		"maxmemory", s.config.MaxMemory, "maxmemory_human", bytesize.Human(int64(s.config.MaxMemory)),

@@ -13,9 +13,9 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/bundled"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/account"
-	"github.com/evald/evald/server/internal/bundled"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -99,7 +99,7 @@ func (s *Server) configure() (err error) {
 	}
 	given := s.opts.read.Settings()
 	s.ks = engine.New(engine.Options{Databases: databases(given), Random: s.opts.Random})
-	s.ks.Keep = new(bundled.Recognizer).Irreplaceable
+	s.ks.Recognizer = bundled.New().Protect
 	if s.config, err = s.opts.table(s.ks); err != nil {
 		return err
 	}

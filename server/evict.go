@@ -18,7 +18,6 @@ const (
 func (m *memoryUse) applyLimit() error {
 	m.policy, _ = engine.ParseEvictPolicy(m.config.MaxMemoryPolicy)
 	m.ks.Access().LFU, m.ks.Access().LRM = m.policy.LFU(), m.policy.LRM()
-	m.ks.Evicting = m.config.MaxMemory != 0 && m.policy != engine.NoEviction
 	m.ks.ProtectPrefixes(strings.Fields(m.config.MaxMemoryProtect))
 	m.scripts.LimitState(int64(m.config.ScriptMaxMemory), int64(m.config.MaxMemory))
 	m.sizeStore()

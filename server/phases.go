@@ -23,6 +23,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: s.flow.release},
 		s.group.phase(),
 		{in: ordinary, off: unsharded, branch: func() flow { return proceedIf(s.shards.Step()) }, close: s.shards.Close},
+		s.recognizer.phase(), // before the commands, so that it never meets the keys of a new store
 
 		// Commands. A turn inside a unit first runs the input that the outer turn has already read.
 		{in: nested | restricted, step: s.serveBatch},
@@ -83,6 +84,7 @@ func (s *Server) declareChores() []func() {
 		},
 		s.threads.sample,
 		s.memory.watch,
+		s.recognizer.report,
 		s.delays.recordCommits,
 		func() { expireCallIDs(s) },
 		s.member.watchLimit,

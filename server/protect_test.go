@@ -95,6 +95,7 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 		"FCALL seq_block 1 seq:{a} 1", "FCALL id_snowflake 1 id:{a} 1 1", "FCALL once 1 once:{a} 3600000",
 		"FCALL dedup_seen 1 seen:{a} x 3600000", "FCALL counter_bounded 1 count:{a} 1 0 9 3600000 0",
 		"FCALL counter_decay 1 decay:{a} 1 3600000", "FCALL hot_hit 2 hot:{a} hot:{a}:errors x 1 9 3600000",
+		"FCALL rl_reserve 3 rl:{a} rl:{a}:holds rl:{a}:costs call 5 100 1 3600000 3600000",
 		"FCALL cache_wb_put 2 wb:{a} wb:{a}:dirty 7 v 0", "FCALL fenced_set 2 f fenced:{a} 1 v 3600000", "DEL f",
 	} {
 		if got := w.do(rename.Replace(call)); strings.HasPrefix(got, "-") {
@@ -103,86 +104,73 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 	}
 }
 
-// dropPins leaves the keys as an earlier release or an import has stored them.
-func dropPins(w *wire) {
-	w.do(`EVAL "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('RENAME', k, 'moved') redis.call('RENAME', 'moved', k) end" 0`)
-}
-
 func TestIrreplaceableKeysAreNotEvicted(t *testing.T) {
-	for name, c := range map[string]struct {
-		rename *strings.Replacer
-		policy string // while the keys are stored
-		pinned bool
-		all    bool // INFO counts the keys before eviction has met them, and not only those with a default name
-	}{
-		"any name":                     {strings.NewReplacer(":{", "-{", ":info", "-info"), "allkeys-lru", true, true},
-		"stored earlier":               {strings.NewReplacer(), "allkeys-lru", false, true},
-		"stored earlier with a prefix": {prefixed("shop:eu:"), "allkeys-lru", false, false},
-		"a prefix costs no pins":       {prefixed("shop:"), "noeviction", true, false},
+	for name, rename := range map[string]*strings.Replacer{
+		"any name": strings.NewReplacer(":{", "-{", ":info", "-info"), "default names": strings.NewReplacer(), "a prefix": prefixed("shop:"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := newMemoryStore()
-			m.auto = true
-			w := restarted(t, m, nil)
-			w.do("CONFIG SET maxmemory 1gb maxmemory-policy " + c.policy)
-			storeIrreplaceable(t, w, c.rename)
-			if !c.pinned {
-				w.do(c.rename.Replace("HSET lb:{a}:o:meta ann text")) // only the first release wrote this part
-				dropPins(w)
-			}
-			want := "protected_keys:3" // count:{a}, hot:{a} and hot:{a}:errors
-			if c.all {
-				want = "protected_keys:" + w.do("DBSIZE")
-			}
-			if got := regexp.MustCompile(`protected_keys:\d+`).FindString(w.do("INFO memory")); got != want {
-				t.Errorf("INFO has %s, want %s", got, want)
-			}
+			m, w := startWithStore(t)
+			storeIrreplaceable(t, w, rename)
+			wantInfo(t, w, "protected_keys", w.do("DBSIZE"))
+			wantInfo(t, w, "recognized_keys", "0")
 			wantKept(t, m, w, sortedKeys(w))
 		})
 	}
 }
 
-// prefixed puts a client's prefix before the keys of storeIrreplaceable.
+func startWithStore(t *testing.T) (*memoryStore, *wire) {
+	m := newMemoryStore()
+	m.auto = true
+	return m, restarted(t, m, nil)
+}
+
+func wantInfo(t *testing.T, w *wire, field, want string) {
+	t.Helper()
+	if got := regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(w.do("INFO memory"))[1]; got != want {
+		t.Errorf("INFO has %s:%s, want %s", field, got, want)
+	}
+}
+
+// prefixed puts a client's prefix before the keys of storeIrreplaceable. Bounded counters and hot items keep their names.
 func prefixed(prefix string) *strings.Replacer {
 	var pairs []string
-	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen decay wb fenced prepaid") {
+	for _, kind := range strings.Fields("q lb bloom stock idem seq id once seen decay wb fenced prepaid rl") {
 		pairs = append(pairs, " "+kind+":{", " "+prefix+kind+":{")
 	}
 	return strings.NewReplacer(pairs...)
 }
 
-func TestEvictionTellsBundledKeysFromOthers(t *testing.T) {
-	w := newWire(t, startServer(t, nil).Dial())
-	for _, call := range []string{
-		"FCALL idem_begin 1 order try print 3600000", "FCALL lb_create 3 top top:info top:scores desc dense",
-		"FCALL lb_submit 3 top top:info top:scores ann 1",
-		"HSET user:id:{7} name ann", "SET search:q:{shoes} 1", "SET page:stock:{7} '<p>only 3 left in this size</p>'",
-		"SET page:stock:{8} 3 EX 3600", "SET likes:count:{7} 1", "ZADD news:hot:{eu} 1 a",
-		"ZADD user:7 1 a", "HSET user:7:info order 1", "SET cache:count:{7} 1", "ZADD shop:sess:lb:{ann}:idx 1 a",
-		"FCALL cache_cas 1 cache:{a} 0 v 3600000", "FCALL rl_gcra 1 rl:{a} 2 10 3600000 1", "FCALL rl_gcra 1 rl:count:gcra:{a} 2 10 3600000 1",
-		"FCALL sess_create 2 sess:{u}:1 sess:{u}:idx 1 3600000 3600000 5 oldest",
-	} {
-		if got := w.do(call); strings.HasPrefix(got, "-") {
-			t.Fatalf("%s: %s", call, got)
+func TestPlainWritesAreEvictable(t *testing.T) {
+	m, w := startWithStore(t)
+	write := func() {
+		for _, command := range []string{
+			"SET stock:{1} 5", "SET seq:{1} 5", "INCR count:{1}", "SET mail:once:{1} 1", "SET fenced:{1} v", "ZADD q:{1}:ready 1 a",
+			"ZADD feed:seen:{1} 1 a", "EXPIRE feed:seen:{1} 1000", "ZADD game:lb:{1}:top 1 a", "HSET idem:{1} print 1 state 2 token 3",
+			"HSET top:info ties 1 order 1 ranks 1 cap 1 expire_at 1", "ZADD top 1 a", "SET shop:lock:{1} me EX 1000",
+			`EVAL "redis.call('SET', 'stock:{2}', 5)" 0`,
+		} {
+			if got := w.do(command); strings.HasPrefix(got, "-") {
+				t.Fatalf("%s: %s", command, got)
+			}
 		}
 	}
-	dropPins(w)
-	evictAll(t, w, "allkeys-lru")
-	if got, want := strings.Trim(sortedKeys(w), `"`), "order top top:info top:scores"; got != want {
-		t.Errorf("eviction leaves %q, want %q", got, want)
-	}
+	write()
+	wantKept(t, m, w, `""`)
+	w = restarted(t, m, nil)
+	write()
+	wantKept(t, m, restarted(t, m, nil), `""`)
 }
 
 // Each admitted write adds an evictable key, faster than a short round of eviction can find them all.
 func TestProtectedDataCannotOutgrowMaxmemory(t *testing.T) {
 	w := newWire(t, startServer(t, nil).Dial())
-	w.do(`EVAL "for i = 1, 200000 do redis.call('SET', 'seq:{' .. i .. '}', 1) end" 0`)
+	w.do(`EVAL "for i = 1, 200000 do redis.call('SET', 'epoch:{' .. i .. '}', 1) end" 0`)
 	var used int
 	fmt.Sscan(regexp.MustCompile(`used_memory:(\d+)`).FindStringSubmatch(w.do("INFO memory"))[1], &used)
 	w.do(fmt.Sprint("CONFIG SET maxmemory-policy allkeys-lru maxmemory-eviction-tenacity 0 maxmemory ", used+1<<20))
 	const size = 50_000
 	for i := range (used/4 + 1<<20) / size {
-		got := w.do(fmt.Sprintf("MSET fenced:{%d} %s a%[1]d 1 b%[1]d 1 c%[1]d 1", i, strings.Repeat("x", size)))
+		got := w.do(fmt.Sprintf("MSET fence:{%d} %s a%[1]d 1 b%[1]d 1 c%[1]d 1", i, strings.Repeat("x", size)))
 		if strings.HasPrefix(got, "-OOM") {
 			return
 		}
@@ -203,6 +191,9 @@ func TestProtect(t *testing.T) {
 		"not written": {[]string{"SET k 1", `EVAL "redis.call('SET', 'own', 1) redis.protect('k')" 0`}, ""},
 		"rolled back": {[]string{"SET k 1", `EVAL "redis.call('INCR', 'k') redis.protect('k') redis.rollback()" 0`}, ""},
 		"DEL undone":  {[]string{pin, `EVAL "redis.call('DEL', 'k') redis.rollback()" 0`}, "k"},
+		"restored":    {[]string{pin, `EVAL "redis.call('RESTORE', 'k', 0, redis.call('DUMP', 'k'), 'REPLACE')" 0`}, ""},
+		"grown":       {[]string{pin, "SETRANGE k 100000 x", "EXPIRE k 1000", "SET k 1"}, "k"},
+		"prefix gone": {[]string{"CONFIG SET maxmemory-protect k", pin, "SET k2 1", "CONFIG SET maxmemory-protect ''"}, "k"},
 		"prefixes":    {[]string{"MSET a:1 1 b:1 1 c:1 1 lock:{x} 1", "CONFIG SET maxmemory-protect 'a: b:'"}, "a:1 b:1"},
 	} {
 		w := newWire(t, startServer(t, nil).Dial())

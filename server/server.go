@@ -98,12 +98,13 @@ type Server struct {
 	disk       diskRoom
 	stall      stallWatch
 
-	triggers  trigger.Dispatcher
-	callbacks callbackHost
-	upkeep    upkeep
-	converter converter
-	repacker  repacker
-	luaState  stateCounter
+	triggers   trigger.Dispatcher
+	callbacks  callbackHost
+	upkeep     upkeep
+	converter  converter
+	recognizer recognizer
+	repacker   repacker
+	luaState   stateCounter
 
 	hub      hub // channels and who listens to them
 	group    groupStream

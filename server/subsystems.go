@@ -108,6 +108,7 @@ func (s *Server) wireServices() {
 	s.converter = converter{config: cfg, ks: ks, env: &s.env, ending: &s.ending, member: &s.member, memory: &s.memory,
 		paused: &s.paused, scripts: s.scripts, shards: &s.shards, ownUnit: s.ownUnit}
 	s.luaState = stateCounter{scripts: s.scripts, log: log, uptime: &s.clock.Uptime}
+	s.recognizer = recognizer{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}
 	s.repacker = repacker{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}
 	s.quarantine = quarantine{config: cfg, log: log, env: &s.env, acl: &s.acl, scripts: s.scripts}
 

@@ -34,6 +34,7 @@ func (h *callbackHost) connect(s *Server) {
 	h.s, h.owner, h.setUser = s, s.table.Find([]byte("trigger|owner")), s.table.Find([]byte("acl|setuser"))
 	h.quietUntil = map[string]int64{}
 	s.env.HasCallbacks, s.env.GuardStream = s.triggers.Uses, s.triggers.GuardStream
+	s.ks.HasBacklog = s.triggers.HasBacklog
 	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
 		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
@@ -194,11 +195,20 @@ func (h *callbackHost) writable() bool {
 	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped && !h.full() && !s.memory.pendingIndexWork().Wait
 }
 
+// drainShare lets jobs exceed maxmemory by one part in so many while eviction waits for consumers. Otherwise each would wait for the other.
+const drainShare = 8
+
 // full reports whether memory, with what index builds still need, exceeds maxmemory, and eviction will not change that.
 func (h *callbackHost) full() bool {
 	m := &h.s.memory
-	return m.config.MaxMemory > 0 && (m.policy == engine.NoEviction || m.stuck) &&
-		m.used()+m.pendingIndexWork().Reserved > int64(m.config.MaxMemory)
+	limit := int64(m.config.MaxMemory)
+	if limit == 0 || m.policy != engine.NoEviction && !m.stuck {
+		return false
+	}
+	if m.policy != engine.NoEviction && m.ks.EvictAwaitsConsumers() {
+		limit += limit / drainShare
+	}
+	return m.used()+m.pendingIndexWork().Reserved > limit
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {

@@ -31,6 +31,7 @@ import (
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/bundled"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/console"
@@ -337,6 +338,7 @@ func profile(file string) (stop func(), err error) {
 // rdbFormat is Redis's file format for import and export.
 func rdbFormat() transfer.RDBFormat {
 	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
+	recognizer := bundled.New()
 	return transfer.RDBFormat{
 		Read:           func(r io.Reader) transfer.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
 		Write:          func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriter(w) },
@@ -347,8 +349,13 @@ func rdbFormat() transfer.RDBFormat {
 		ModuleCode:     func(payload []byte) ([]string, error) { return scripting.ModuleLibraries(payload, server.Bundle) },
 		ReadCode:       readCode,
 		Describe:       describeValue,
-		String:         rdb.DecodeString,
-		ConvertAOF:     aof.Convert,
+		String: func(key, payload []byte) ([]byte, bool) {
+			if recognizer.MayProtectString(key) { // only RESTORE does that
+				return nil, false
+			}
+			return rdb.DecodeString(payload)
+		},
+		ConvertAOF: aof.Convert,
 		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {
 			return pitr.WriteRDB(ctx, dirs, dst, codecs())
 		},

@@ -129,6 +129,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(ctx, err)
 	}
+	recognized := t.countRecognized(ctx, o.To)
 	if err = k.sendLibraries(t); err == nil {
 		state.Functions = true
 		err = k.copyAll(ctx, src, t, &state)
@@ -148,7 +149,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	_, _ = warnings.WriteTo(o.Err)
 	warnOfIdleConsumers(o.Err, t.c)
 	remote.WarnOfUnowned(o.Err, t.c)
-	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary()+src.method())
+	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+recognized()+k.summary()+src.method())
 	return err
 }
 

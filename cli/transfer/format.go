@@ -34,8 +34,8 @@ type RDBFormat struct {
 	Describe func(payload []byte) string
 	// OnlyEvaldReads reports whether no other server can load a payload.
 	OnlyEvaldReads func(payload []byte) bool
-	// String returns the value of a payload if that is a string.
-	String func(payload []byte) ([]byte, bool)
+	// String returns the value of a payload if that is a string which SET stores as RESTORE would.
+	String func(key, payload []byte) ([]byte, bool)
 	// ConvertAOF writes the data of append-only files as an RDB file, and reports the keys that it leaves out. The file lacks the modules.
 	ConvertAOF func(ctx context.Context, path string, dst io.ReadWriteSeeker, modules Modules,
 		unsupported func(db int, key []byte, why error) error) error

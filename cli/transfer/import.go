@@ -163,6 +163,7 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	if err := t.routeToShards(ctx, k.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
+	recognized := t.countRecognized(ctx, k.To)
 	if err := k.sendLibraries(t); err != nil {
 		return t.stopped(ctx, err)
 	}
@@ -200,7 +201,7 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 		remote.WarnOfUnowned(k.Err, t.c)
 	}
 	_, err = fmt.Fprintf(k.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
-		k.libraries.written, expired, t.summary()+k.summary())
+		k.libraries.written, expired, t.summary()+recognized()+k.summary())
 	return err
 }
 

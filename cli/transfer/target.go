@@ -32,10 +32,11 @@ type target struct {
 	keys     int       // acknowledged
 	existing int       // keys that missing has left
 
-	stringOf func(payload []byte) ([]byte, bool) // nil: strings are not batched
-	batch    *stringBatch                        // not queued yet
+	stringOf func(key, payload []byte) ([]byte, bool) // nil: strings are not batched
+	batch    *stringBatch                             // not queued yet
 
-	connect func(db int) (net.Conn, error) // to all shards; nil for one server
+	shards  *remote.Cluster                // nil for one server
+	connect func(db int) (net.Conn, error) // to all shards
 }
 
 // A subject says what a command writes, for error messages.
@@ -144,6 +145,7 @@ func (t *target) routeToShards(ctx context.Context, to Server) error {
 	if shards == nil {
 		return err
 	}
+	t.shards = shards
 	t.stringOf = nil // a batch has keys of several slots
 	t.connect = func(db int) (net.Conn, error) { return shards.Connect(ctx, dialForImport(to.Dial, db)) }
 	return t.use(0)

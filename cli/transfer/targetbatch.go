@@ -31,7 +31,7 @@ func (t *target) addToBatch(e RDBEntry) bool {
 	if t.stringOf == nil || e.ExpireAt != 0 || e.Idle >= 0 || e.Freq >= 0 || len(e.Key)+len(e.Payload) > maxBatchItem {
 		return false
 	}
-	value, ok := t.stringOf(e.Payload)
+	value, ok := t.stringOf(e.Key, e.Payload)
 	if !ok || len(value) > maxBatchItem {
 		return false
 	}

@@ -159,6 +159,7 @@ func restore(c *Ctx) error {
 		c.DB.SetExpire(key, ttl)
 	}
 	c.DB.SetAccess(key, o.idle, int(o.freq))
+	c.DB.Recognize(key)             // a payload has no mark against eviction
 	c.KS.Stats().Dirty = before + 1 // RESTORE counts as one change
 	c.Notify(engine.EventGeneric, "restore", key)
 	c.DB.NotifyReplaced(key, old)

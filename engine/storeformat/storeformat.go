@@ -16,11 +16,13 @@ const (
 	V12 = 12
 	// V13 is the format of 0.8.0. Module values have tables (package table), and their maps have keys of any length.
 	V13 = 13
+	// V14 has the mark against eviction in a key's header row. It also says that all nodes mark every key that a script protects.
+	V14 = 14
 
 	// Minimum is the format that every member and shard must read. The first write raises an older store to it.
 	Minimum = V10
 	// Current is the format that this program writes, and the newest that it reads.
-	Current = V13
+	Current = V14
 )
 
 // UpgradeAdvice ends the message about a node that does not read Minimum.

@@ -1,6 +1,6 @@
 package trigger
 
-// Entries that a consumer has not reached. A trim leaves them in the stream, and every other removal counts them as lost.
+// Entries that a consumer has not reached. Trims and eviction leave them in the stream, and every other removal counts them as lost.
 
 import (
 	"bytes"
@@ -38,6 +38,19 @@ func (d *Dispatcher) GuardStream(c *command.Ctx, s *stream.Stream, adds bool, tr
 		}
 	}
 	return trim, nil
+}
+
+// HasBacklog is engine.Keyspace.HasBacklog.
+func (d *Dispatcher) HasBacklog(db int, key []byte, s *stream.Stream) bool {
+	for _, b := range d.prefixes.groups[d.prefixes.match(db, key)] {
+		if b.Kind != Consumer {
+			continue
+		}
+		if g := s.Group([]byte(b.Name)); g != nil && s.Len() > 0 && g.LastID.Less(s.Meta().LastID) {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsGroup reports whether the running unit adds to a stream that lacks a consumer's group, which follow then creates.

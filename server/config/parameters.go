@@ -85,8 +85,7 @@ func memory(v *Values, ks *engine.Keyspace) []Parameter {
 		{Name: "maxmemory-policy", Default: "noeviction", Value: Enum{&v.MaxMemoryPolicy, policies},
 			Summary: "The eviction policy."},
 		{Name: "maxmemory-protect", Value: List{To: &v.MaxMemoryProtect},
-			Default: "lock:{ rlock:{ rw:{ fair:{ sem:{ leader:{ epoch:{ fence:{ mark:{ latch:{ barrier:{ " +
-				"fenced:{ q:{ wb:{ lb:{ stock:{ seq:{ id:{ idem:{ once:{ seen:{ bloom:{ count:{ decay:{ hot:{ prepaid:{",
+			Default: "lock:{ rlock:{ rw:{ fair:{ sem:{ leader:{ epoch:{ fence:{ mark:{ latch:{ barrier:{",
 			Summary: "Keys that begin with one of these prefixes are never evicted. They are literal text, not patterns."},
 		{Name: "maxmemory-samples", Default: "5", Value: Int{To: &v.MaxMemorySamples, Min: 1, Max: maxInt32},
 			Summary: "The number of keys sampled per eviction."},

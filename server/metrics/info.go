@@ -59,6 +59,8 @@ func fields() []field {
 		{info: "used_memory_scripts", name: "memory_scripts_bytes", help: "Memory of the source code of scripts and libraries."},
 		{info: "used_memory_protected", name: "memory_protected_bytes", help: "Memory of keys that are never evicted."},
 		{info: "protected_keys", name: "protected_keys", help: "Keys that are never evicted."},
+		{info: "recognized_keys", name: "recognized_keys_total",
+			help: "Keys of bundled functions that were protected after an upgrade, or on their arrival from another server."},
 		{info: "maxmemory", name: "memory_max_bytes", help: "Limit of the used memory: maxmemory. 0 for none."},
 		{info: "total_system_memory", name: "memory_system_bytes", help: "Total system memory."},
 		{info: "allocator_allocated", name: "memory_allocated_bytes", help: "Allocated heap, including garbage."},

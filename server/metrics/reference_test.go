@@ -55,7 +55,7 @@ func topics() []topic {
 				"script share. ~cause~ says [why a call waited](../operate/monitoring.md#why-a-call-was-slow)."},
 		{"Triggers and jobs", `trigger_`, "~trigger~ is the name of a [trigger, timer, cron job or consumer](../build/triggers.md)."},
 		{"Live queries and modules", `live_|wake_|vector_`, ""},
-		{"Keys and memory", `db_|keyspace_(hits|misses)|expire|evicted_|lazyfreed_|memory_|protected_`,
+		{"Keys and memory", `db_|keyspace_(hits|misses)|expire|evicted_|lazyfreed_|memory_|protected_|recognized_`,
 			"An empty database has no series. ~share~ is a [component of the memory](../operate/memory.md#components)."},
 		{"Store and saves", `store_|oldest_uncommitted|commit_waits|changes_since|last_save|save`,
 			"The ~evald_store_*~ metrics need persistence. ~cause~ says [why commits stall](../operate/troubleshooting.md#stalled-commits)."},

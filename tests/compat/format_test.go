@@ -60,7 +60,7 @@ func wantNewRows(c *proctest.Conn) {
 	for _, row := range newRows() {
 		c.Want(row.want, row.read)
 	}
-	c.WantMatch(`\nstore_format:1[0-3]\r`, "INFO persistence")
+	c.WantMatch(`\nstore_format:1[0-4]\r`, "INFO persistence")
 }
 
 func TestUpgradeOfAnOldGroupWithAMemberDown(t *testing.T) {

@@ -53,16 +53,6 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// tables needs store format 13.
-const tables = `#!lua name=tables
-	local module = redis.register_module{}
-	local T = module.type{name = 'tables', tables = {t = {columns = {'n:integer'}, key = 'n', indexes = {x = {'n'}}}}}
-	module.command{syntax = 'FILL key', callback = function(key)
-		local t = (T.open(key) or T.create(key)).t
-		for _ = 1, 500 do t:set(t:count() + 1) end
-		return t.x:rank(t:count())
-	end}`
-
 func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	installed := filepath.Join(t.TempDir(), "evald")
 	check(t, os.Symlink(old, installed))
@@ -83,7 +73,7 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	}
 	cluster.DialLeader(t).Do("EVAL", "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1], i) redis.call('SET', i, '') end", "1", "scanned",
 		fmt.Sprint(scanned))
-	upgraded := map[string]bool{}
+	sequences := 0
 	// After each step every node is the leader once, so both versions replicate and proxy to each other.
 	rotate := func() {
 		for _, addr := range cluster.Addrs {
@@ -91,11 +81,10 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 				scans := []func(addr string){beginScan(t, leader, "SCAN"), beginScan(t, leader, "SSCAN scanned")}
 				run(t, ".", current, "cluster", "failover", "--addr", leader, addr)
 				for _, finish := range scans {
-					if upgraded[leader] || upgraded[addr] { // between two nodes of 0.7.0 a scan skips
-						finish(addr)
-					}
+					finish(addr)
 				}
 			}
+			sequences += storeSequences(cluster.DialLeader(t), sequences)
 			for i := range writers {
 				writers[i].AwaitWrites(t, 20)
 				writers[i].verify(t, addr)
@@ -103,21 +92,12 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		}
 	}
 	rotate()
-	module := filepath.Join(t.TempDir(), "tables.lua")
-	writeFile(t, module, tables)
 	for _, i := range []int{2, 0, 1} { // the leader, then two followers
 		cluster.Nodes[i].Signal(signal)
 		<-cluster.Nodes[i].Done
-		cluster.Start(t, i, "--set", "loadmodule="+module)
+		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
-		upgraded[cluster.Addrs[i]] = true
-		if len(upgraded) == len(cluster.Addrs) {
-			cluster.DialLeader(t).Await("500", "FILL table") // the leader deploys the file that it has had to refuse
-		}
 		rotate()
-		if leader := cluster.Addrs[cluster.Leader(t)]; upgraded[leader] && len(upgraded) < len(cluster.Addrs) {
-			cluster.DialLeader(t).Want("ERR this needs store format 13...", "FUNCTION LOAD", tables)
-		}
 	}
 	stop()
 	running.Wait()
@@ -127,11 +107,11 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 		cluster.Start(t, i)
 	}
 	cluster.AwaitWhole(t)
-	cluster.DialLeader(t).Want("1000", "FILL table")
 	for i := range writers {
 		writers[i].verify(t, cluster.Addrs[cluster.Leader(t)])
 		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].Acknowledged())
 	}
+	wantSequences(t, cluster.DialLeader(t), sequences)
 }
 
 // Two shards on three machines are upgraded machine by machine. Slots move while their leaders have different releases.

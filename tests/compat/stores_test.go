@@ -46,7 +46,7 @@ func fixtures(t *testing.T) (all []fixture) {
 		}
 	}
 	// Each of these logs has the entry that raises the store format, whose version is that format.
-	return append(all, "raft-8", "raft-9", "raft-10", "raft-11", "raft-12", "raft-13")
+	return append(all, "raft-8", "raft-9", "raft-10", "raft-11", "raft-12", "raft-13", "raft-14")
 }
 
 func (f fixture) file(suffix string) string { return "testdata/stores/" + string(f) + suffix }

@@ -21,6 +21,6 @@ func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := proctest.DialWhenUp(t, first.Addrs[0])
-	c.WantMatch("usable_store_format:13", "INFO persistence")
+	c.WantMatch("usable_store_format:14", "INFO persistence")
 	c.WantMatch("^1$", "TS.ADD series 1 1")
 }

@@ -47,7 +47,7 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb
 	env.MaxUnit, env.MaxBulk, env.Mark = 0, max(env.MaxBulk, math.MaxInt32), 0
 	r.KS.Replaying, r.KS.ReplayedFrom, r.KS.NoTouch = true, foreign, false
 	for _, unit := range units {
-		save, mark := r.KS.Savepoint(), r.Mark()
+		save, mark, touches := r.KS.Savepoint(), r.Mark(), r.KS.UnitTouches()
 		for _, args := range unit.Commands {
 			if err := r.call(args, full); err != nil {
 				r.KS.RollbackTo(save)
@@ -55,11 +55,15 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb
 				return fmt.Errorf("%.40q failed: %w", args[:min(2, len(args))], err)
 			}
 		}
+		r.KS.Touched(touches, r.recognize)
 		r.KS.Release(save)
 		link.Offset, link.DB = link.Offset+unit.Bytes, r.conn.DB().Index()
 	}
 	return nil
 }
+
+// recognize protects a key of a bundled function. The stream has only the effects of functions, and not their calls of redis.protect.
+func (r *replayer) recognize(db int, key []byte) { r.KS.DB(db).Recognize(key) }
 
 // patchSpec names the key of a patch. It is in no command table.
 var patchSpec = command.Spec{Keys: command.FirstArg(command.RW | command.Update)}
