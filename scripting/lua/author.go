@@ -119,8 +119,8 @@ func (w *CodeWatch) inspectPrivate(own map[slot]bool) bool {
 
 // pureFunctions lists the functions of Lua's library that compute a result from their arguments and change nothing. They are nobody's code:
 // a caller that stores one gains no more than a choice of that result. The others can call commands or compile code for the caller (pcall,
-// getfenv, loadstring), pass an owner's data on (rawset, table.insert, error), or change how the rest of the run works (math.randomseed, the
-// settings of cjson).
+// getfenv, loadstring), pass an owner's data on (rawset, table.insert, error), or change how the rest of the run works (math.randomseed,
+// the settings of cjson).
 const pureFunctions = `ipairs next pairs rawequal rawget select tonumber tostring type unpack
 	table.concat table.getn table.maxn cjson.decode cjson.encode string.* math.* bit.* struct.* cmsgpack.*`
 

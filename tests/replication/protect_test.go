@@ -22,7 +22,8 @@ func TestBundledKeysFromRedisAreProtected(t *testing.T) {
 			source.Do("FUNCTION LOAD", lib.Source)
 		}
 		for _, command := range []string{
-			"FCALL seq_block 1 seq:{a} 1", "FCALL seq_block 1 shop:seq:{a} 1", "FCALL lb_create 2 top top:info", "FCALL lb_submit 2 top top:info ann 1",
+			"FCALL seq_block 1 seq:{a} 1", "FCALL seq_block 1 shop:seq:{a} 1",
+			"FCALL lb_create 2 top top:info", "FCALL lb_submit 2 top top:info ann 1",
 			"FCALL queue_add 5 q:{a}:ready q:{a}:delayed q:{a}:leased q:{a}:body q:{a}:dead job 0 0 1 payload", "SET page:{a} text", "SAVE",
 		} {
 			source.Do(command)

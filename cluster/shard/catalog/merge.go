@@ -33,9 +33,9 @@ func (s *Source) lacks(have Version) bool {
 
 // Merge adds the changes of an offer to the catalog.
 //
-// The old copy of shard 0 may have accepted changes of its own, which no client has seen confirmed. A subject that only it has changed stays
-// as it is. If both sides have changed a subject, the offer wins: the other change was made to outdated rows, and could bring back a revoked
-// password. Only the deletion of a user always stands.
+// The old copy of shard 0 may have accepted changes of its own, which no client has seen confirmed. A subject that only it has changed
+// stays as it is. If both sides have changed a subject, the offer wins: the other change was made to outdated rows, and could bring back a
+// revoked password. Only the deletion of a user always stands.
 func (s *Source) Merge(o Offer) (m Merge) {
 	if !s.lacks(o.Version) {
 		return m
