@@ -123,12 +123,13 @@ func (s *Source) mark(subject string) {
 			s.state.Put(Row{Name: markPrefix + old, Deleted: true})
 		}
 	}
-	s.restart()
+	s.restart(v)
 }
 
-// restart makes the current version the first that the marks and the journal describe, so every shard gets the whole catalog.
-func (s *Source) restart() {
-	s.history.Unmarked = s.state.Version()
+// restart makes the current version the first in the journal, so every shard gets the whole catalog. The marks describe all changes after
+// unmarked.
+func (s *Source) restart(unmarked Version) {
+	s.history.Unmarked = unmarked
 	s.state.Put(s.history.row())
 	s.journal = []change{{version: s.state.Version()}}
 }

@@ -74,7 +74,7 @@ func (s *Source) Merge(o Offer) (m Merge) {
 	s.history.join(&theirs)
 	s.advance(max(s.state.Version().Number, o.Version.Number), "")
 	s.readMarks()
-	s.restart()
+	s.restart(theirs.Unmarked) // the catalog now differs from theirs only in subjects that have a mark
 	s.merged = s.state.Version().Number
 	slices.Sort(m.Overridden)
 	return Merge{true, slices.Compact(m.Overridden)}

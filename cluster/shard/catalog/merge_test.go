@@ -23,7 +23,7 @@ func (w *world) merge(o *Offer) {
 	case "offer ignored":
 		w.source.history.add(o.Version)
 		w.source.advance(max(o.Version.Number, w.nodes[0].live.version.Number), "")
-		w.source.restart()
+		w.source.restart(w.nodes[0].live.version)
 		return
 	case "marks ignored":
 		o = &Offer{o.Version, slices.DeleteFunc(slices.Clone(o.Rows), func(r Row) bool { return strings.HasPrefix(r.Name, markPrefix) })}
@@ -101,6 +101,22 @@ func TestOlderCopyOfShard0(t *testing.T) {
 				t.Error("exactly the versions before the merge must be superseded")
 			}
 		})
+	}
+}
+
+func TestSameCopyIsPutBackTwice(t *testing.T) {
+	w := newWorld(1, 3, "")
+	w.edit("Uann=1 Ubob=1 Flib=1")
+	old := w.nodes[0].disk.clone()
+	w.edit("Uann= Flib=2")
+	w.wantEverywhere(t, "Flib=2 Ubob=1")
+	w.putBack(old)
+	w.wantEverywhere(t, "Flib=2 Ubob=1")
+	w.putBack(old)
+	w.edit("Uann=2 Ubob=2 Ucy=1")
+	w.wantEverywhere(t, "Flib=2 Ubob=2 Ucy=1")
+	if got := strings.Join(w.overridden, ","); got != "user ann" {
+		t.Errorf("overridden = %q, want only user ann", got)
 	}
 }
 
