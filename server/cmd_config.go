@@ -230,6 +230,9 @@ func (cc *configCommands) resetStat(x *command.Ctx) error {
 	*cc.stats = stats.Counters{PeakMemory: cc.memory.used()}
 	cc.saving.finished, cc.live.Stats = 0, live.Stats{}
 	cc.sched.shares.resetStats()
+	if shard := cc.member.shards; shard != nil {
+		shard.ResetStats()
+	}
 	*cc.ks.Stats() = engine.Stats{Dirty: cc.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil

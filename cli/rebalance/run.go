@@ -120,7 +120,7 @@ func checkSplit(info reply.Info) (err error) {
 			calls = "calls before the last restart or failover"
 		}
 		err = fmt.Errorf("%s have used keys of several slots, the last %v ago, and would fail on shards: "+
-			"give their keys one hash tag (--force continues)", calls, age.Round(time.Second))
+			"give their keys one hash tag, and then run CONFIG RESETSTAT on the leader (--force continues)", calls, age.Round(time.Second))
 	}
 	if n := info.Int("search_untagged_indexes"); n > 0 {
 		err = errors.Join(err,

@@ -94,6 +94,21 @@ func TestRebalanceRemembersCallsAndReplicas(t *testing.T) {
 	first.AwaitMatch("shard_expects_replica:0", "INFO cluster")
 }
 
+func TestRebalanceAfterARuleIsCorrected(t *testing.T) {
+	t.Parallel()
+	tool := toolTest{T: t, bin: proctest.Build(t)}
+	s := tool.grown(rule("a", "b")...)
+	first := s.DialShard(t, 0, 0)
+	for _, line := range []string{"RENAME b {a}:b", "TS.ADD a 1 1", "TS.ADD a 11 1"} {
+		first.Do(line)
+	}
+	tool.run("!several slots.*CONFIG RESETSTAT", "cluster rebalance @")
+	first.Do("CONFIG RESETSTAT")
+	first.AwaitMatch("cross_slot_last_time:0", "INFO cluster")
+	tool.restart(s)
+	tool.run("moved 8192 slots", "cluster rebalance @")
+}
+
 func TestRebalanceRemembersCallsAfterFailover(t *testing.T) {
 	t.Parallel()
 	bin := proctest.Build(t)

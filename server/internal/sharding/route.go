@@ -33,6 +33,7 @@ type slotRouter struct {
 	// What would fail if the slots were split.
 	crossCalls, crossCallbacks uint64
 	crossedAt                  int64  // unix s
+	crossingReset              bool   // the stored time is older than CONFIG RESETSTAT
 	crossedIn                  uint64 // the unit after the one counted last
 }
 
