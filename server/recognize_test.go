@@ -82,6 +82,7 @@ func TestRecognitionTellsBundledKeysFromOthers(t *testing.T) {
 				"HSET user:id:{7} name ann", "HSET id:{7} name ann", "SET search:q:{shoes} 1", "SET q:{shoes} '<p>red</p>'",
 				"SET page:stock:{7} '<p>only 3 left</p>'", "SET page:stock:{8} 3 EX 3600", "SET likes:count:{7} 1", "ZADD news:hot:{eu} 1 a",
 				"ZADD user:7 1 a", "HSET user:7:info order 1", "SET cache:count:{7} 1", "ZADD shop:sess:lb:{ann}:idx 1 a", "SET door:lock:{7} open",
+				"SET mail:once:{7} 1", "ZADD feed:seen:{7} 1 a",
 				"FCALL cache_cas 1 cache:{a} 0 v 3600000", "FCALL rl_gcra 1 rl:{a} 2 10 3600000 1",
 				"FCALL rl_gcra 1 rl:count:gcra:{a} 2 10 3600000 1", "FCALL rl_token_bucket 1 rl:{b} 10 1 3600000 1",
 				"FCALL sess_create 2 sess:{u}:1 sess:{u}:idx 1 3600000 3600000 5 oldest",
