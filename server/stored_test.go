@@ -129,7 +129,7 @@ func TestSavesMakeCopies(t *testing.T) {
 	}
 	w.do("CONFIG SET backup-keep 3")
 	w.do("SAVE")
-	one := savedCopy{filepath.Join(dir, "backup"), 1, 4} // the key, and the rows of the clock, the origin and the format
+	one := savedCopy{filepath.Join(dir, "backup"), 1, 5} // the key, and the rows of the clock, the origin, the format and recognition
 	three := one
 	three.keep = 3
 	if got := store.saved(); !slices.Equal(got, []savedCopy{one, one, one, three}) {
@@ -176,7 +176,7 @@ func TestSavesGoOnBesideTheLoop(t *testing.T) {
 	}
 	store.copying <- true
 	w.untilSaved()
-	if got := store.saved(); len(got) != 1 || got[0].rows != 5 {
+	if got := store.saved(); len(got) != 1 || got[0].rows != 6 {
 		t.Errorf("the store was asked for %+v", got)
 	}
 
