@@ -139,7 +139,7 @@ func (a *App) snapshotLoader(r *recording, dialShard func(context.Context, strin
 			return dial(ctx, addr)
 		}}
 		quiet := transfer.Output{Err: io.Discard, Progress: noProgress}
-		_, err := a.loadSnapshot(ctx, r, to.Addr, transfer.Import{Output: quiet, To: to}, time.Now(), true)
+		_, err := a.loadSnapshot(ctx, r, to.Addr, transfer.Import{Output: quiet, To: to, ForReplay: true}, time.Now(), true)
 		return err
 	}
 }

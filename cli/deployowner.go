@@ -31,15 +31,19 @@ func (a *App) showGainedFlags(s *deployTarget, libs []project.File) {
 	}
 }
 
-// claim gives an owner to the deployed libraries that need one. FUNCTION RESTORE does not, so they are loaded once more.
+// claim names the owner that deployed functions with that flag have got. On 0.8.0, a library gets one only if it is loaded once more.
 func (s *deployTarget) claim(w io.Writer, libs []project.File) (err error) {
 	before := remote.Ownerships(s.conn)
 	var claimed []string
 	for _, lib := range libs {
-		if o := before[lib.Name]; o.Functions == nil || o.Owner != "" {
+		o := before[lib.Name]
+		if o.Functions == nil || s.libraries[lib.Name].ownership.Owner != "" {
 			continue
 		}
-		if _, err = s.do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
+		if o.Owner == "" {
+			_, err = s.do("FUNCTION", "LOAD", "REPLACE", lib.Source)
+		}
+		if err != nil {
 			err = fmt.Errorf("%s is deployed, but has no owner, so run TRIGGER OWNER %[1]s <user>: %w", lib.Name, err)
 			break
 		}

@@ -176,6 +176,9 @@ func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
 		sources = append(sources, lib.Source)
 	}
 	payload := string(a.RDB.DumpCode(sources))
+	if first := primaries[0]; !first.redis {
+		payload = remote.Deployment(runOn(first.conn), sources)
+	}
 	for _, s := range primaries {
 		if _, err := s.conn.Do("MULTI"); err != nil {
 			return s.named(err)
@@ -192,6 +195,14 @@ func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
 		}
 	}
 	return nil
+}
+
+// runOn returns a function that sends a command, and drops its reply.
+func runOn(conn *respclient.Client) func(args ...string) error {
+	return func(args ...string) error {
+		_, err := conn.Do(args...)
+		return err
+	}
 }
 
 // answerTime is how long a server may take for its reply once a deployment cannot be interrupted any more.

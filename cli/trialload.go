@@ -94,7 +94,7 @@ func (a *App) restoreLibraries(conn *respclient.Client, libs map[string]sourceFi
 	for _, name := range names {
 		sources = append(sources, libs[name].source)
 	}
-	if _, err = conn.Do("FUNCTION", "RESTORE", string(a.RDB.DumpCode(sources)), "REPLACE"); err == nil {
+	if _, err = conn.Do("FUNCTION", "RESTORE", remote.Deployment(runOn(conn), sources), "REPLACE"); err == nil {
 		return "", nil
 	}
 	if m := refusedLibrary.FindStringSubmatch(err.Error()); m != nil {

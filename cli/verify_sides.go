@@ -36,7 +36,7 @@ func (s *verifySides) load(side int, output transfer.Output, run func(transfer.I
 	server, held := s.Servers[side], false
 	if server.Twin != nil {
 		quiet := transfer.Output{Out: io.Discard, Err: io.Discard, Progress: output.Progress}
-		if err := run(transfer.Import{Output: quiet, To: s.twins[side].transferServer()}); err != nil {
+		if err := run(transfer.Import{Output: quiet, To: s.twins[side].transferServer(), ForReplay: true}); err != nil {
 			server.Unmeasured = err.Error()
 		}
 	}

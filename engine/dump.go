@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/intset"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
@@ -24,29 +25,37 @@ func (db *DB) Dump(key []byte) ([]byte, bool) {
 	return payload, ok
 }
 
-// Export returns the payload of key's value, valid until the unit's next call; false if the key does not exist.
+// Export returns the payload of key's value with its attributes, valid until the unit's next call; false if the key does not exist.
 func (db *DB) Export(key []byte) ([]byte, bool, error) {
 	e := db.findRead(key)
 	if e == nil {
 		return nil, false, nil
 	}
-	payload, err := db.dumpEntry(key, e)
+	a := db.attributes(e, db.ks.layouts(), db.ks.recognition.done && db.looksBundled(e))
+	_, a, err := db.dumpEntry(key, e, a, true)
+	payload := db.ks.dumper.AddAttributes(a)
 	if w := &db.ks.dumper; cap(payload) > maxKeptPayload {
 		*w = rdb.Writer{NoCompression: w.NoCompression}
 	}
 	return payload, true, err
 }
 
-// dumpEntry returns a payload even with an error: see ModuleCodecs.dump.
-func (db *DB) dumpEntry(key []byte, e entry) ([]byte, error) {
+// dumpEntry makes the payload of a value with ks.dumper, even with an error: see ModuleCodecs.dump. With parts, it adds
+// attribute.ModuleParts to a where the payload is not evald's own form.
+func (db *DB) dumpEntry(key []byte, e entry, a rdb.Attributes, parts bool) ([]byte, rdb.Attributes, error) {
 	if entryKind(e).Type() != TypeModule {
-		return db.dumpBuiltIn(key, e), nil
+		return db.dumpBuiltIn(key, e), a, nil
 	}
 	m, yield := db.moduleAt(key, e), noYield
 	if m.o != nil { // an inline value may move while other units run
 		yield = db.ks.YieldPoint
 	}
-	return db.ks.Codecs.dump(&m, &db.ks.dumper, yield)
+	codec := db.ks.Codecs[string(m.header().name())]
+	payload, err := db.ks.Codecs.dump(&m, &db.ks.dumper, yield)
+	if parts && err == nil && codec.partial() {
+		a = a.With(attribute.ModuleParts, dumpRaw(&m, &rdb.Writer{NoCompression: db.ks.dumper.NoCompression}, yield))
+	}
+	return payload, a, err
 }
 
 func (db *DB) dumpBuiltIn(key []byte, e entry) []byte {

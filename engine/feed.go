@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -17,6 +18,7 @@ type Feed struct {
 	Keys    []Change // in the order of their first change; changes before a flush are left out
 	Rows    [][]byte // named rows, see TouchRow; a name may repeat
 	Records [][]byte // hidden records, see AppendRecord; a name may repeat
+	marks   []*touch // see EachProtection
 
 	// Transfers may be applied before Keys, in their order. Then the Keys that are Transferred need only their expiry.
 	Transfers []Transfer
@@ -77,14 +79,14 @@ func (ks *Keyspace) NewFeed() *Feed { return &Feed{ks: ks, index: map[uint64]int
 // A unit without undo reports every key as Whole. The units of an Applier cannot be read.
 func (f *Feed) Read(first int) int {
 	ks := f.ks
-	if cap(f.Keys) > maxKeptFeed || cap(f.Records) > maxKeptFeed {
+	if cap(f.Keys) > maxKeptFeed || cap(f.Records)+cap(f.marks) > maxKeptFeed {
 		*f = *ks.NewFeed()
 	}
 	f.Swaps, f.Flushed, f.Keys, f.Rows, f.Records = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0], f.Records[:0]
 	clear(f.index)
 	var notes []*touch
 	var transfers []*transferNote
-	f.Transfers = nil
+	f.Transfers, f.marks = nil, f.marks[:0]
 	joint := false
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
@@ -181,6 +183,8 @@ func (f *Feed) readKey(t *touch) {
 		c.Whole, c.made = c.Whole || t.made || t.had, c.made || t.made
 		c.Header = c.Header || t.kind == touchEntry
 		c.Quiet = c.Quiet && (t.mute || t.kind == touchAside)
+	case touchMark, touchPin:
+		f.marks = append(f.marks, t)
 	case touchFlush:
 		db := ks.byID[t.db]
 		f.Flushed = append(f.Flushed, db.index)
@@ -336,13 +340,17 @@ func (c *Change) Big() bool { return c.e != nil && entryKind(c.e).big() }
 // ExpireAt returns the expiry in unix ms, 0 for none.
 func (c *Change) ExpireAt() int64 { return entryExpire(c.e) }
 
-// Dump returns the payload of DUMP, valid until the next one is made.
-func (c *Change) Dump() []byte {
+// Dump returns the payload of DUMP, valid until the next one is made. It has attributes only if they are asked for.
+func (c *Change) Dump(attributes bool) []byte {
 	ks := c.db.ks
 	defer func(onRest func()) { ks.OnRest = onRest }(ks.OnRest)
 	ks.OnRest = nil
-	payload, _ := c.db.dumpEntry(c.Key, c.e) // a codec logs its failures
-	return payload
+	var a rdb.Attributes
+	if attributes {
+		a = c.db.attributes(c.e, ks.layouts(), true)
+	}
+	_, a, _ = c.db.dumpEntry(c.Key, c.e, a, attributes) // a codec logs its failures
+	return ks.dumper.AddAttributes(a)
 }
 
 // Text returns a string. The bytes lie in the keyspace, or in scratch.

@@ -319,7 +319,7 @@ func (db *DB) InspectLeft(key []byte) (in Info, dump int, ok bool) {
 		return Info{}, 0, false
 	}
 	in = db.describe(e)
-	payload, _ := db.dumpEntry(key, e)
+	payload, _, _ := db.dumpEntry(key, e, nil, false)
 	return in, len(payload), true
 }
 

@@ -2,7 +2,7 @@ package engine
 
 // The hidden database holds records that no command can name, such as timers. They are entries like keys, so undo,
 // conflicts, rows, followers and backups serve them too. They count as used memory, but never expire, are never evicted,
-// and are left out of events and of RDB files. hidden_copy.go passes them to replicas.
+// and are left out of events. hidden_copy.go passes them to files and replicas.
 //
 // Every record belongs to a queue, which orders its records by a time. An entry's key is the queue's prefix (class,
 // database, length of the name, name) and then the record's key. Its expiry field holds the time.
@@ -18,7 +18,7 @@ const (
 	flagPlaced = flagGrown
 	placeBytes = 2
 
-	hiddenID    = 255
+	hiddenID    = RecordsDB
 	queueHeader = 3
 
 	// NoDatabase is the DB of a queue that survives FLUSHDB and FLUSHALL.

@@ -7,12 +7,21 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/slots"
 )
 
-// RecordsDB is the database in which a snapshot has the hidden records, each body as a string. See rdb.FileWriter.Records.
-const RecordsDB = hiddenID
+// RecordsDB is the database in which a snapshot has the hidden records.
+const RecordsDB = rdb.RecordsDB
+
+// RecordAttribute returns what a record is, by its name.
+func RecordAttribute(name []byte) attribute.ID {
+	if len(name) > 0 && name[0] == ClassByUser {
+		return attribute.CallIDs
+	}
+	return attribute.Jobs
+}
 
 const bodyHeader = 8 + placeBytes
 
@@ -31,17 +40,17 @@ func (f *Feed) AppendRecord(dst, name []byte) []byte {
 	return dst
 }
 
-// writeRecords writes the records that belong to the owned slots, or to none.
+// writeRecords writes the records that the medium holds, and that belong to the owned slots or to none.
 func (ks *Keyspace) writeRecords(w *rdb.FileWriter, owned *slots.Set) (err error) {
 	db := ks.byID[hiddenID]
-	if !w.Records || db.dict.Len() == 0 {
+	if db.dict.Len() == 0 {
 		return nil
 	}
-	w.SelectDB(RecordsDB, uint64(db.dict.Len()), 0)
+	w.SelectRecords()
 	var body []byte
 	var payload rdb.Writer
 	db.dict.All(func(e entry) bool {
-		if slot := db.slotOf(e); slot == noSlot || owned.Has(slot) {
+		if slot := db.slotOf(e); (slot == noSlot || owned.Has(slot)) && w.Medium.Holds(RecordAttribute(entryKey(e))) {
 			body = appendBody(body[:0], e)
 			err = w.Key(entryKey(e), 0, payload.String(body))
 		}
@@ -52,9 +61,22 @@ func (ks *Keyspace) writeRecords(w *rdb.FileWriter, owned *slots.Set) (err error
 
 var errBadBody = errors.New("the job, dead letter or call id is corrupt")
 
-// SetRecord stores or deletes a record that a primary has sent, as part of the running unit.
+func validRecordName(name []byte) bool {
+	return len(name) >= queueHeader && len(name) >= queuePrefixLen(name)
+}
+
+// RecordSlot returns the slot with which a record moves. ok is false if it has none, or is corrupt.
+func RecordSlot(name, body []byte) (slot int, ok bool) {
+	if !validRecordName(name) || len(body) < bodyHeader {
+		return 0, false
+	}
+	slot = recordSlot(name, body[8:bodyHeader], true)
+	return slot, slot != noSlot
+}
+
+// SetRecord stores or deletes a record that another server has sent, as part of the running unit.
 func (ks *Keyspace) SetRecord(name, body []byte) error {
-	if len(name) < queueHeader || len(name) < queuePrefixLen(name) || len(body) > 0 && len(body) < bodyHeader {
+	if !validRecordName(name) || len(body) > 0 && len(body) < bodyHeader {
 		return errBadBody
 	}
 	r := Record{Key: name[queuePrefixLen(name):]}

@@ -56,6 +56,8 @@ type Keyspace struct {
 
 	Limits Limits
 	Codecs ModuleCodecs
+	// Layouts, if set, knows the layouts of the values of modules.
+	Layouts ModuleLayouts
 
 	dbs     []*DB    // by number
 	stored  []*DB    // dbs and the hidden database

@@ -39,7 +39,7 @@ func (c *Change) DumpRaw() []byte {
 	ks := c.db.ks
 	defer func(codecs ModuleCodecs) { ks.Codecs = codecs }(ks.Codecs)
 	ks.Codecs = nil
-	return c.Dump()
+	return c.Dump(true)
 }
 
 // AppendPatch appends the patch of a module's value. It returns false if the value is new, was replaced or is inline.

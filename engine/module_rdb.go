@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 )
 
@@ -33,6 +34,9 @@ type ModuleCodec struct {
 	Scripted bool
 }
 
+// partial reports whether a user has written the codec. It may then leave out parts of a value, or change them.
+func (c ModuleCodec) partial() bool { return c.Scripted && !c.Exclusive }
+
 // ModuleCodecs are codecs by type name. A map in use is replaced, never modified.
 type ModuleCodecs map[string]ModuleCodec
 
@@ -41,6 +45,13 @@ func (c ModuleCodecs) Native() ModuleCodecs {
 	native := maps.Clone(c)
 	maps.DeleteFunc(native, func(_ string, codec ModuleCodec) bool { return codec.Scripted })
 	return native
+}
+
+// Bundled returns the codecs that come with the server. With only these, any evald restores a value as it was.
+func (c ModuleCodecs) Bundled() ModuleCodecs {
+	bundled := maps.Clone(c)
+	maps.DeleteFunc(bundled, func(_ string, codec ModuleCodec) bool { return codec.partial() })
+	return bundled
 }
 
 // ForPrimary returns the codecs for a payload that this server's primary has sent.
@@ -138,12 +149,24 @@ func (c ModuleCodecs) DecodeInSteps(payload []byte, fits func(bytes int64) bool,
 		return v, err
 	}
 	codec, ok := c[v.Module.Name]
+	if own, found := v.Attributes.Get(attribute.ModuleParts); found && !codec.Exclusive && v.Module.Name != rawModuleType {
+		if !OnlyEvaldReads(own) {
+			return v, rdb.ErrFormat
+		}
+		exact, err := c.DecodeInSteps(own, fits, yield)
+		v.Loaded, v.Written = exact.Loaded, exact.Written
+		return v, err
+	}
 	if v.Module.Name == rawModuleType {
 		codec.Load = func(d rdb.ModuleData) (*ModuleValue, error) { return c.loadRaw(d, yield) }
 	} else if !ok {
 		return v, rdb.UnsupportedError{What: "a value of the module type " + v.Module.Name}
 	}
-	if v.Loaded, err = codec.load(v.Module, fits, yield); err != nil && err != rdb.ErrFormat && err != rdb.ErrTooLarge {
+	m, err := codec.load(v.Module, fits, yield)
+	switch {
+	case err == nil:
+		v.Loaded, v.Written = m, m.typeVersion()
+	case err != rdb.ErrFormat && err != rdb.ErrTooLarge:
 		err = codecError{v.Module.Name, err}
 	}
 	return v, err
@@ -153,7 +176,7 @@ func (c ModuleCodecs) DecodeInSteps(payload []byte, fits func(bytes int64) bool,
 // one stops when the value has so many bytes.
 func (c ModuleCodecs) Sample(payload []byte, bytes int64) error {
 	name, _, _ := rdb.ModuleType(payload)
-	if c[name].Read == nil {
+	if _, own := rdb.AttributesOf(payload).Get(attribute.ModuleParts); own || c[name].Read == nil {
 		_, err := c.Load(payload)
 		return err
 	}
@@ -269,6 +292,25 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData, yield func(bytes int)) (*ModuleV
 		return nil, fmt.Errorf("a value of type %s must come in that type's format", t.Name)
 	}
 	return m, nil
+}
+
+// WrittenAs returns the type of a module's value, if its payload has evald's own form of it. It does not build the value.
+func WrittenAs(payload []byte) (t rdb.TypeVersion, ok bool) {
+	if own, found := rdb.AttributesOf(payload).Get(attribute.ModuleParts); found && !OnlyEvaldReads(payload) {
+		payload = own
+	}
+	if !OnlyEvaldReads(payload) {
+		return t, false
+	}
+	v, err := rdb.DecodeLazily(payload, nil, noYield)
+	if err != nil {
+		return t, false
+	}
+	first, _ := v.Module.Reader().Next()
+	if h := typeHeader(first.String); h.valid() {
+		return rdb.TypeVersion{Name: string(h.name()), Version: h.version()}, true
+	}
+	return t, false
 }
 
 // OnlyEvaldReads reports whether a DUMP payload is a module's value in evald's own format.

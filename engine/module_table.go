@@ -63,6 +63,15 @@ func (p packedMap) placeRow(key, row []byte) (offset int) {
 	return offset
 }
 
+// Schema returns that of one row of a table, or nil if it is empty. Outside an upgrade, its rows differ only in their last columns.
+func (x ModuleMap) Schema() table.Schema {
+	if x.m.o != nil {
+		return x.tree().Schema()
+	}
+	_, row, _, _ := x.packed().next()
+	return row
+}
+
 // IndexRank returns how many rows of a table's index are below a position, and whether one has it.
 func (x ModuleMap) IndexRank(index int, position []byte) (rank int, found bool) {
 	if x.m.o != nil {

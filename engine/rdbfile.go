@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/slots"
 )
@@ -21,10 +22,12 @@ func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) error {
 	if ks.shard != nil {
 		owned = ks.shard.owned
 	}
-	return ks.writeRDB(w, &owned)
+	w.Layouts = ks.layouts()
+	return cmp.Or(ks.writeRDB(w), ks.writeRecords(w, &owned))
 }
 
-func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
+func (ks *Keyspace) writeRDB(w *rdb.FileWriter) (err error) {
+	parts := w.Medium.Holds(attribute.ModuleParts)
 	for _, db := range ks.dbs {
 		if db.Len() == 0 || err != nil {
 			continue
@@ -39,21 +42,18 @@ func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
 				expire = entryExpire(e)
 			}
 			key := entryKey(e)
-			payload, cause := db.dumpEntry(key, e)
+			payload, a, cause := db.dumpEntry(key, e, db.attributes(e, w.Layouts, ks.recognition.done), parts)
 			if entryKind(e).Type() != TypeString { // any string loads
 				if _, err = ks.Codecs.Load(payload); err != nil {
 					err = fmt.Errorf("key %.80q of database %d could not be loaded again: %w", key, db.index, cmp.Or(cause, err))
 					return false
 				}
 			}
-			err = w.Key(key, expire, payload)
+			err = w.KeyWith(key, expire, payload, a)
 			return err == nil
 		})
 	}
-	if err != nil {
-		return err
-	}
-	return ks.writeRecords(w, owned)
+	return err
 }
 
 // RowScanner calls f for the rows from <= row < to of one snapshot of a store, in order. f may call the scanner again, for rows
@@ -69,6 +69,9 @@ const (
 // convertBytes, sortBytes and one value in memory.
 func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleCodecs) error {
 	c := rowConverter{w: w, scan: scan, databases: databases, codecs: codecs, own: Ownership{Slots: slots.All()}}
+	if err := c.readProtection(); err != nil {
+		return err
+	}
 	err := scan([]byte(ownershipRow), prefixEnd(nil, []byte(ownershipRow)), func(_, value []byte) error {
 		return json.Unmarshal(value, &c.own)
 	})
@@ -103,6 +106,9 @@ type rowConverter struct {
 	own       Ownership
 	swap      []byte // the value of swapRow, or nil
 
+	recognized bool                         // the store has recognizedRow
+	pins       map[byte]map[string]struct{} // by the id of their database
+
 	loader *Loader // of the keys that are decoded and not yet written
 	loaded int     // bytes of their rows
 
@@ -112,6 +118,24 @@ type rowConverter struct {
 
 // A bigHeader is the header row of a big value, and the prefix of its element rows.
 type bigHeader struct{ key, value, prefix []byte }
+
+// readProtection reads the state rows that say which keys are protected, beyond those with a mark.
+func (c *rowConverter) readProtection() error {
+	c.pins = map[byte]map[string]struct{}{}
+	err := c.scan([]byte(pinRow), prefixEnd(nil, []byte(pinRow)), func(row, _ []byte) error {
+		if name := row[len(pinRow):]; len(name) > 0 && int(name[0]) < c.databases {
+			if c.pins[name[0]] == nil {
+				c.pins[name[0]] = map[string]struct{}{}
+			}
+			c.pins[name[0]][string(name[1:])] = struct{}{}
+		}
+		return nil
+	})
+	return cmp.Or(err, c.scan([]byte(recognizedRow), prefixEnd(nil, []byte(recognizedRow)), func(_, _ []byte) error {
+		c.recognized = true
+		return nil
+	}))
+}
 
 // header converts a key with an inline value, and collects one with a big value.
 func (c *rowConverter) header(key, value []byte) error {
@@ -184,5 +208,10 @@ func (c *rowConverter) flush() error {
 	if err := c.loader.Finish(); err != nil {
 		return err
 	}
-	return c.loader.ks.writeRDB(c.w, &c.own.Slots)
+	ks := c.loader.ks
+	ks.recognition.done = c.recognized
+	for id, names := range c.pins {
+		ks.byID[id].pins.names = names
+	}
+	return cmp.Or(ks.writeRDB(c.w), ks.writeRecords(c.w, &c.own.Slots))
 }

@@ -16,14 +16,16 @@ type recognition struct {
 	db           int  // id of the database
 	cursor       uint64
 	protected    uint64 // keys, since the start of the process
+	found        bool   // scratch of looksBundled
 }
 
 func (r *recognition) restart(done bool) { r.done, r.db, r.cursor = done, 0, 0 }
 
 // A Probe shows a key to Keyspace.Recognizer. Its methods note neither a read nor an access.
 type Probe struct {
-	db *DB
-	e  entry
+	db    *DB
+	e     entry
+	found *bool // if set, Protect only sets it
 }
 
 // Other returns another key of the same database. It may be absent, and then has TypeNone.
@@ -32,7 +34,7 @@ func (p Probe) Other(key []byte) Probe {
 	if e != nil && p.db.idle(e) {
 		e = nil
 	}
-	return Probe{p.db, e}
+	return Probe{p.db, e, p.found}
 }
 
 // Type returns the type of the value.
@@ -65,6 +67,10 @@ func (p Probe) Protect() {
 	if p.e == nil || p.db.marked(p.e) {
 		return
 	}
+	if p.found != nil {
+		*p.found = true
+		return
+	}
 	p.db.changeMark(p.e, true)
 	r := &p.db.ks.recognition
 	r.protected++
@@ -83,10 +89,22 @@ func (db *DB) Recognize(key []byte) {
 // recognize reports whether e is marked after the Recognizer has seen it.
 func (db *DB) recognize(e entry) bool {
 	if db.ks.Recognizer != nil {
-		db.ks.Recognizer(Probe{db, e})
+		db.ks.Recognizer(Probe{db: db, e: e})
 	}
 	return db.marked(e)
 }
+
+// looksBundled reports whether the Recognizer would protect a key that has no mark, if it saw e.
+func (db *DB) looksBundled(e entry) bool {
+	r := &db.ks.recognition
+	if r.found = false; db.ks.Recognizer != nil {
+		db.ks.Recognizer(Probe{db, e, &r.found})
+	}
+	return r.found
+}
+
+// SkipRecognition ends the pass over a keyspace whose keys have all come with their attributes.
+func (ks *Keyspace) SkipRecognition() { ks.recognition.restart(true) }
 
 // Recognized returns how many keys the Recognizer has protected.
 func (ks *Keyspace) Recognized() uint64 { return ks.recognition.protected }

@@ -60,6 +60,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 	ms.opt.KS.RetryWakes() // the edit may have repaired a callback
 	ms.publishCounters()
 	codecs, parameters := table.Codecs(), []command.ModuleParameter(nil)
+	types, fixed := map[string]*module.Type{}, map[string]bool{}
 	for _, lib := range libs {
 		m := lib.module
 		if !slices.ContainsFunc(table.Modules(), func(o command.Module) bool { return o.Name == m.Name }) {
@@ -68,6 +69,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 			ms.listed = append(ms.listed, m.Name)
 		}
 		for _, t := range m.Types {
+			types[t.Name], fixed[t.Name] = t, lib.fromFile()
 			delete(codecs, t.Name)
 			has, copies := t.RDB()
 			if !has {
@@ -81,6 +83,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 		parameters = append(parameters, m.Parameters()...)
 	}
 	ms.opt.KS.Codecs = codecs
+	ms.api.Layouts.Declare(types, fixed)
 	if ms.opt.DeclareParameters != nil {
 		ms.opt.DeclareParameters(parameters)
 	}

@@ -3,13 +3,11 @@ package scripting
 // FCALL and FUNCTION.
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -248,13 +246,8 @@ func (ld *loader) functionFlush(c *command.Ctx) error {
 		return command.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	err := ld.editDurably(func() ([]string, error) {
-		own := ld.ownLibraries()
-		for name := range ld.libs.versions {
-			if !own[name] {
-				ld.libs.setVersions(name, nil)
-			}
-		}
-		return ld.libs.removeAll(own), nil
+		ld.forgetVersions()
+		return ld.libs.removeAll(ld.ownLibraries()), nil
 	})
 	if err != nil {
 		return err
@@ -266,70 +259,6 @@ func (ld *loader) functionFlush(c *command.Ctx) error {
 func badSubcommand(c *command.Ctx) error {
 	return command.Error("ERR unknown subcommand or wrong number of arguments for '" + string(c.Args[1]) +
 		"'. Try FUNCTION HELP.")
-}
-
-func (ld *loader) functionDump(c *command.Ctx) error {
-	c.Reply.Bulk(ld.dump())
-	return nil
-}
-
-// DumpLibraries returns the payload of FUNCTION DUMP.
-func (r *Runtime) DumpLibraries() []byte { return r.loader.dump() }
-
-func (ld *loader) dump() []byte {
-	return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
-		for _, lib := range ld.libs.deployed() {
-			if lib.failed == nil && !yield([]byte(lib.source)) {
-				return
-			}
-		}
-	})
-}
-
-// functionRestore loads all libraries of a dump, or none. FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]
-func (ld *loader) functionRestore(c *command.Ctx) error {
-	if len(c.Args) > 4 {
-		return badSubcommand(c)
-	}
-	flush, replace := false, false
-	if len(c.Args) == 4 {
-		switch {
-		case c.Is(3, "flush"):
-			flush = true
-		case c.Is(3, "replace"):
-			replace = true
-		case !c.Is(3, "append"):
-			return command.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
-		}
-	}
-	codes, err := rdb.DecodeFunctions(c.Args[2])
-	switch {
-	case errors.As(err, new(rdb.VersionError)):
-		return command.Error("ERR " + err.Error())
-	case errors.Is(err, rdb.ErrFooter):
-		return command.Error("ERR DUMP payload version or checksum are wrong")
-	case err != nil:
-		return command.Error("ERR failed loading functions")
-	}
-	sources := make([]string, len(codes))
-	for i, code := range codes {
-		sources[i] = string(code)
-	}
-	err = ld.editWith(ld.compileAhead(sources, flush || replace), func() (changed []string, _ error) {
-		if flush {
-			changed = ld.libs.removeAll(ld.ownLibraries())
-		}
-		names, err := ld.addReceived(sources, replace)
-		return append(changed, names...), err
-	})
-	var taken errLibraryExists
-	if errors.As(err, &taken) {
-		return command.Error("ERR Library " + string(taken) + " already exists") // sic: without the quotes of FUNCTION LOAD
-	} else if err != nil {
-		return err
-	}
-	c.Reply.Status("OK")
-	return nil
 }
 
 // functionList describes libraries. FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] [ALL|LOADED]

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -36,7 +37,8 @@ type libraries struct {
 type journal struct {
 	libraries map[string]*library
 	versions  map[string][]*version
-	loaded    []string // the libraries that FUNCTION LOAD or loadmodule has brought, if that is the edit
+	loaded    []string  // the libraries that FUNCTION LOAD, loadmodule or a deployment has brought, if that is the edit
+	owners    []rdb.Row // what another server knows of the libraries' owners and pauses
 }
 
 func newLibraries() *libraries {
@@ -246,13 +248,16 @@ func (ld *loader) publish(j journal) {
 func (ld *loader) admitEdit() error {
 	ks := ld.opt.KS
 	before := ks.Savepoint()
-	if ld.opt.Triggers != nil {
-		if err := ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded); err != nil {
+	if j := ld.libs.journal; ld.opt.Triggers != nil {
+		if err := ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(j.libraries)), j.loaded); err != nil {
 			ks.Release(before)
 			return err
 		}
 	}
-	err := ld.modules.checkLayouts()
+	err := ld.adoptOwners()
+	if err == nil {
+		err = ld.modules.checkLayouts()
+	}
 	if err != nil {
 		ks.RollbackTo(before)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -93,9 +94,15 @@ func (l *loadBatch) load(name string) {
 	}
 }
 
-// LoadLibraries adds all libraries or none. A unit must be open.
-func (r *Runtime) LoadLibraries(sources []string) error {
-	return r.loader.editDurably(func() ([]string, error) { return r.loader.addLibraries(sources, false) })
+// LoadLibraries adds all libraries or none, with the attributes in rows. A unit must be open.
+func (r *Runtime) LoadLibraries(sources []string, rows ...rdb.Row) error {
+	return r.loader.editDurably(func() ([]string, error) {
+		names, err := r.loader.addLibraries(sources, false)
+		if err != nil {
+			return nil, err
+		}
+		return names, r.loader.takeRows(rows)
+	})
 }
 
 // addLibraries adds libraries within an edit, and returns their names. With replace, they may take the place of others of the

@@ -33,7 +33,7 @@ func TestLayouts(t *testing.T) {
 	refusals()
 	w.expectReplies("FUNCTION FLUSH", "OK")
 	row, _ := w.r.modules.api.Layouts.Row([]byte("Lacct"))
-	clear(w.r.modules.api.Layouts)
+	w.r.modules.api.Layouts.DropRow([]byte("Lacct"))
 	if err := w.r.modules.api.Layouts.LoadRow([]byte("Lacct"), row); err != nil || string(row) != `{"1":["a","b","c"]}` {
 		t.Fatalf("%s, %v", row, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -19,12 +20,12 @@ import (
 // PortableLibraries removes from a FUNCTION DUMP payload the libraries that servers of the dialect cannot load.
 // leftOut has "name: reason" for each. An extension that a function uses only when it is called is not detected.
 func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut []string, err error) {
-	sources, err := rdb.DecodeFunctions(payload)
+	l, err := rdb.DecodeLibraries(payload)
 	if err != nil {
 		return nil, nil, err
 	}
 	r := plainRuntime(to)
-	sources = slices.DeleteFunc(sources, func(source []byte) bool {
+	l.Code = slices.DeleteFunc(l.Code, func(source []byte) bool {
 		err := r.loader.loadPlain(string(source))
 		if err != nil {
 			name, _, _ := parseLibrary(string(source))
@@ -32,7 +33,7 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 		}
 		return err != nil
 	})
-	return new(rdb.Writer).Functions(slices.Values(sources)), leftOut, nil
+	return new(rdb.Writer).Libraries(rdb.Libraries{Code: l.Code}), leftOut, nil
 }
 
 // LibraryCodecs returns the codecs of the types that the libraries of a FUNCTION DUMP payload declare. A type without
@@ -64,6 +65,29 @@ func ModuleLibraries(payload []byte, bundle func() Bundle) ([]string, error) {
 		r.libs.sources(lib, sources)
 	}
 	return slices.Sorted(maps.Values(sources)), nil
+}
+
+// LibraryLayouts returns the layouts of a server that has only the libraries of a FUNCTION DUMP payload.
+func LibraryLayouts(payload []byte, bundle func() Bundle) (engine.ModuleLayouts, error) {
+	r, err := runtimeWith(payload, bundle)
+	if err != nil {
+		return nil, err
+	}
+	r.modules.publish(bundle)
+	return r.modules.api, nil
+}
+
+// StoredLayouts returns the layouts of the values in a store.
+func StoredLayouts(scan engine.RowScanner, bundle func() Bundle) (rdb.Layouts, error) {
+	r := isolatedRuntime()
+	r.loader.unread = bundle
+	for _, prefix := range []byte{namedrow.Library, namedrow.Layout} {
+		if err := scan([]byte{prefix}, []byte{prefix + 1}, r.opt.KS.Rows(prefix).LoadRow); err != nil {
+			return nil, err
+		}
+	}
+	r.Changed()
+	return r.modules.api.Known(), nil
 }
 
 // runtimeWith returns an isolated runtime with the libraries of a FUNCTION DUMP payload.

@@ -187,6 +187,7 @@ func New(o Options) *Runtime {
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))
 	o.KS.RegisterRows(namedrow.Layout, r.modules.api.Layouts)
+	o.KS.Layouts = r.modules.api
 	return r
 }
 

@@ -133,6 +133,16 @@ func (l *libraries) trim(most int) {
 	}
 }
 
+// forgetVersions drops the versions of all libraries that the sender of the running command can hold.
+func (ld *loader) forgetVersions() {
+	own := ld.ownLibraries()
+	for name := range ld.libs.versions {
+		if !own[name] {
+			ld.libs.setVersions(name, nil)
+		}
+	}
+}
+
 // bindCounters gives the functions and commands of a library the counters of its current version.
 func (l *libraries) bindCounters(lib *library) {
 	v := l.version(lib.name)

@@ -102,7 +102,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 		supervisor = "systemd"
 	}
 	info.Fields(b,
-		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
+		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald", "key_attributes", 1,
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
 		"multiplexing_api", s.sockets.Kernel.Name(), "process_id", os.Getpid(), "process_supervised", supervisor, "run_id", s.runID,

@@ -22,7 +22,7 @@ func constantFields() map[string]string {
 	return map[string]string{
 		"every long string is stored in pages": "paged_strings",
 
-		"it describes the build": "server_name redis_git_sha1 redis_git_dirty redis_build_id monotonic_clock mem_allocator",
+		"it describes the build": "server_name redis_git_sha1 redis_git_dirty redis_build_id monotonic_clock mem_allocator key_attributes",
 		"evald never forks, and these describe the child process": `current_cow_peak current_cow_size current_cow_size_age current_fork_perc
 			current_save_keys_processed current_save_keys_total rdb_last_cow_size aof_last_cow_size module_fork_in_progress
 			module_fork_last_cow_size latest_fork_usec total_forks used_cpu_sys_children used_cpu_user_children`,

@@ -38,6 +38,11 @@ func luaModule(r *scripting.Runtime, name string) command.Module {
 // Modules returns the bundled modules for a tool that runs commands without a server. Those in Lua run on r.
 func Modules(r *scripting.Runtime) []command.Module { return (&Server{scripts: r}).modules() }
 
+// Layouts returns the layouts of a server that has loaded the libraries of a FUNCTION DUMP payload.
+func Layouts(libraries []byte) (engine.ModuleLayouts, error) {
+	return scripting.LibraryLayouts(libraries, Bundle)
+}
+
 // Codecs returns the codecs of a server that has loaded the libraries of a FUNCTION DUMP payload, which may be nil.
 func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 	codecs := Commands().Codecs()

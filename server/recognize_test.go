@@ -24,7 +24,7 @@ func unmark(m *memoryStore) {
 const restoreAll = `EVAL "local keys, values = redis.call('KEYS', '*'), {}
 	table.sort(keys, function(a, b) if ARGV[1] == 'down' then return b < a end return a < b end)
 	for i, k in ipairs(keys) do values[i] = {math.max(0, redis.call('PTTL', k)), redis.call('DUMP', k)} redis.call('DEL', k) end
-	for i, k in ipairs(keys) do redis.call('RESTORE', k, values[i][1], values[i][2]) end" 0 `
+	for i, k in ipairs(keys) do redis.call('RESTORE', k, values[i][1], values[i][2], 'NOATTRIBUTES') end" 0 `
 
 // arrivals are the ways in which keys get to a server without their marks. Each returns that server.
 func arrivals() map[string]func(*testing.T, *memoryStore, *wire) *wire {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/output"
@@ -18,7 +19,7 @@ func (s *Server) openReplication() {
 		preempt: &s.preempt, pushes: &s.pushes, running: &s.running, waits: &s.waits, newConn: s.newConn}
 	loop := &replicationLoop{hostLoop: s.hostLoop(), memory: &s.memory, paused: &s.paused, scripts: &s.scripts}
 	s.repl.Open(&replication.Host{Config: s.config, Clock: &s.clock, Log: s.opts.Log, KS: s.ks, Env: &s.env, Certs: s.tls.active,
-		Triggers: &s.triggers, RedisVersion: RedisVersion, CodecsWith: Codecs,
+		Triggers: &s.triggers, RedisVersion: RedisVersion, CodecsWith: Codecs, LayoutsWith: Layouts,
 		Loop: loop, Store: s.hostStore(), Group: s.hostGroup(), Clients: clients})
 }
 
@@ -32,7 +33,11 @@ type replicationLoop struct {
 
 func (h *replicationLoop) PauseWrites() (resume func()) { return h.paused.interpose(never) }
 func (h *replicationLoop) UsedMemory() int64            { return h.memory.used() }
-func (h *replicationLoop) Libraries() []byte            { return (*h.scripts).DumpLibraries() }
+func (h *replicationLoop) ModuleFiles() []byte          { return (*h.scripts).DumpModuleFiles() }
+
+func (h *replicationLoop) Libraries(medium attribute.Medium) []byte {
+	return (*h.scripts).DumpLibraries(medium)
+}
 
 // replicationClients implements replication.Clients.
 type replicationClients struct {

@@ -211,7 +211,7 @@ func (sv *saving) rdbWriter(pinned func()) func() error {
 	if !sv.rdbFile && !(renamed && readable) {
 		return func() error { return nil }
 	}
-	keys, databases, codecs := sv.ks.WriteRDB, sv.ks.Databases(), sv.ks.Codecs
+	keys, databases, codecs, layouts := sv.ks.WriteRDB, sv.ks.Databases(), sv.ks.Codecs, sv.ks.Layouts.Known()
 	if sv.store != nil {
 		keys = func(w *rdb.FileWriter) error {
 			if !readable {
@@ -219,6 +219,7 @@ func (sv *saving) rdbWriter(pinned func()) func() error {
 			}
 			return store.ReadRows(func(scan engine.RowScanner) error {
 				pinned()
+				w.Layouts = layouts
 				return engine.RowsToRDB(w, scan, databases, codecs)
 			})
 		}
@@ -260,10 +261,10 @@ func (s *Server) loadRDB() error {
 	}
 	s.env.Loading, s.progress.start = true, s.clock.Micros
 	file := rdb.NewFileReader(f)
-	s.progress.expired, err = rdbfile.Load(file, s.ks, func(libraries []string) error {
+	s.progress.expired, err = rdbfile.Load(file, s.ks, func(libraries []string, rows []rdb.Row) error {
 		s.ks.Begin(false)
 		defer s.ks.End()
-		return s.scripts.LoadLibraries(libraries)
+		return s.scripts.LoadLibraries(libraries, rows...)
 	}, s.pollWhileLoading)
 	if err == errStopped {
 		return err

@@ -5,6 +5,7 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/account"
@@ -87,7 +88,7 @@ func (s *Server) wire() {
 	s.archive = archiving{to: s.opts.Archive, clock: clk, log: log, ks: ks, env: &s.env, member: &s.member, commits: &s.commits,
 		running: &s.running, mesh: s.opts.Shard, store: &s.store, diskError: &s.disk.err, unit: s.ownUnit, config: cfg}
 	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets, freezer: &s.freezer,
-		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries() },
+		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries(attribute.File) },
 		slowDisk: &s.slowDisk, waits: &s.waits}
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli/transfer"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/textfile"
@@ -51,7 +52,7 @@ func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, modules t
 	if len(r.skipped) > 0 {
 		w.Aux(rdb.AuxSkipped, strings.Join(r.skipped, ","))
 	}
-	libraries, err := rdb.DecodeFunctions(r.scripts.DumpLibraries())
+	libraries, err := rdb.DecodeFunctions(r.scripts.DumpLibraries(attribute.Redis))
 	libraries = slices.DeleteFunc(libraries, func(source []byte) bool { return slices.Contains(modules.Sources, string(source)) })
 	err = errors.Join(err, w.Functions(new(rdb.Writer).Functions(slices.Values(libraries))), r.call.KS.WriteRDB(w))
 	if err == nil {

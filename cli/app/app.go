@@ -346,18 +346,22 @@ func rdbFormat() transfer.RDBFormat {
 		NewCheck:       newImportCheck,
 		NewLoadCheck:   newLoadCheck,
 		NewModuleCheck: newModuleCheck,
+		NewLayoutCheck: newLayoutCheck,
 		ModuleCode:     func(payload []byte) ([]string, error) { return scripting.ModuleLibraries(payload, server.Bundle) },
 		ReadCode:       readCode,
 		Describe:       describeValue,
 		String: func(key, payload []byte) ([]byte, bool) {
-			if recognizer.MayProtectString(key) { // only RESTORE does that
+			v, ok := rdb.DecodeString(payload)
+			if v.Attributes == nil && recognizer.MayProtectString(key) { // only RESTORE protects it
 				return nil, false
 			}
-			return rdb.DecodeString(payload)
+			return v.String, ok && v.Attributes.Empty()
 		},
 		ConvertAOF: aof.Convert,
 		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {
-			return pitr.WriteRDB(ctx, dirs, dst, codecs())
+			return pitr.WriteRDB(ctx, dirs, dst, codecs(), func(scan engine.RowScanner) (rdb.Layouts, error) {
+				return scripting.StoredLayouts(scan, server.Bundle)
+			})
 		},
 		CountJobs: func(dirs []string) (int, error) { return pitr.CountRecords(dirs, trigger.JobClass) },
 		PortableCode: func(payload []byte, valkey bool) ([]byte, []string, error) {

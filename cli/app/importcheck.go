@@ -3,15 +3,18 @@ package app
 // This file tells, before an import writes anything, whether the target will take a value, and the same for an export.
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/cli/transfer"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
@@ -35,6 +38,29 @@ func newModuleCheck(parameters map[string]string, libraries []byte, whole bool) 
 			return errors.ErrUnsupported
 		}
 		return check(e)
+	}, nil
+}
+
+// newLayoutCheck implements transfer.RDBFormat.NewLayoutCheck.
+func newLayoutCheck(libraries []byte) (func([]byte) error, error) {
+	layouts, err := server.Layouts(libraries)
+	if err != nil {
+		return nil, err
+	}
+	return func(payload []byte) error {
+		written, own := engine.WrittenAs(payload)
+		layout, _ := rdb.AttributesOf(payload).Get(attribute.Layout)
+		if !own || layout != nil && bytes.Equal(layout, layouts.Known()[written]) {
+			return nil
+		}
+		v, err := engine.ModuleCodecs(nil).Load(payload)
+		if err != nil { // the check of the value reports it
+			return nil
+		}
+		if err := engine.CheckLayout(layouts, &v); err != nil {
+			return errors.New(strings.TrimPrefix(err.Error(), "ERR "))
+		}
+		return nil
 	}, nil
 }
 

@@ -7,16 +7,22 @@ import (
 	"io"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/persistence"
 )
 
-// WriteRDB writes the keys of stopped stores as one RDB file.
-func WriteRDB(ctx context.Context, dirs []string, dst io.ReadWriteSeeker, codecs engine.ModuleCodecs) error {
+// WriteRDB writes the keys of stopped stores as one RDB file, without their jobs. layoutsOf reads those of the modules in a store.
+func WriteRDB(ctx context.Context, dirs []string, dst io.ReadWriteSeeker, codecs engine.ModuleCodecs,
+	layoutsOf func(engine.RowScanner) (rdb.Layouts, error)) error {
 	w := rdb.NewFileWriter(dst)
+	w.Medium = attribute.Payload
 	for _, dir := range dirs {
 		err := persistence.ReadStopped(dir, func(scan engine.RowScanner) error {
 			databases, err := countDatabases(scan)
+			if err == nil {
+				w.Layouts, err = layoutsOf(scan)
+			}
 			if err != nil {
 				return err
 			}

@@ -14,9 +14,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // keyCheck decides for each key of an import whether to send it, skip it or fail. It collects the unsupported keys, so that one
@@ -30,6 +34,13 @@ type keyCheck struct {
 	now         int64     // unix ms
 	unsupported *keySet   // the keys to leave out, by keyID
 	refusals    []refusal // the same keys by reason, unless they may be skipped
+
+	// See attributes.go.
+	medium      attribute.Medium // that both ends hold
+	held        remote.Holdings  // by the source
+	records     int              // that have been read
+	undescribed bool             // a key has come without attributes
+	plain       rdb.Writer
 }
 
 // refusal has the keys that are unsupported for one reason.
@@ -48,6 +59,7 @@ func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (o Import) newKeyCheck(parameters map[string]string) *keyCheck {
 	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: cmp.Or(o.Now, time.Now().UnixMilli()),
+		medium: attribute.File, held: remote.Holdings{},
 		parameters: parameters, unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
 	if o.Format.NewCheck != nil {
 		k.value = o.Format.NewCheck(parameters)
@@ -82,6 +94,14 @@ func (k *keyCheck) expired(e RDBEntry) bool { return e.ExpireAt != 0 && e.Expire
 
 // key returns an error for a value that is corrupt or too large. It notes an unsupported one for verdict.
 func (k *keyCheck) key(e RDBEntry) error {
+	if e.Record {
+		if !trigger.Exported(e.Key) {
+			return nil
+		}
+		k.records++
+		_, _, err := jobSlot(e)
+		return err
+	}
 	if !k.wants(e.DB, e.Key) || k.expired(e) {
 		return nil
 	}
@@ -96,6 +116,9 @@ func (k *keyCheck) key(e RDBEntry) error {
 func (k *keyCheck) loadable(e RDBEntry) error {
 	isModule := len(e.Payload) > 0 && e.Payload[0] == rdbModuleType
 	if isModule {
+		if err := k.checkLayout(e); err != nil {
+			return err
+		}
 		if err := k.checkDeclared(e); !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
@@ -174,7 +197,7 @@ func (k *keyCheck) summary() (text string) {
 // dataset checks every key of a running server.
 func (k *keyCheck) dataset(ctx context.Context, src *dataset) error {
 	progress := func(done, total int) { k.Progress("check", done, total) }
-	if err := src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return k.key(e) }); err != nil {
+	if err := src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return k.key(k.forTarget(e)) }); err != nil {
 		return err
 	}
 	return k.verdict()
@@ -186,7 +209,8 @@ func (k *keyCheck) sending(t *target) func(RDBEntry) error {
 		if !k.wants(e.DB, e.Key) {
 			return nil
 		}
-		if err := errors.Join(k.key(e), k.verdict()); err != nil || k.skips(e) {
+		e = k.forTarget(e)
+		if err := errors.Join(k.key(e), k.verdict()); err != nil || k.skips(e) || e.Record {
 			return err
 		}
 		return t.key(e)

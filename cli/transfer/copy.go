@@ -3,7 +3,6 @@ package transfer
 // This file copies a running server. A copy by SCAN can save its progress in a file, from which it resumes.
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"os"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/internal/textfile"
 	"github.com/evald/evald/internal/wire/respclient"
@@ -108,13 +108,14 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if !t.evald && !o.SkipUnsupported { // another server may have types that evald lacks, so only it is asked
 		k.value = func(RDBEntry) error { return nil }
 	}
+	k.medium = mediumOf(t.c)
 	err = k.useModules(o.deployedOn(t.c))
 	t.close() // reading the source may outlast the target's idle timeout
 	if err != nil {
 		return nothingWritten(ctx, err)
 	}
-	var warnings bytes.Buffer
-	warnOfIndexes(&warnings, src) // and the source's
+	warnOfIndexes(o.Err, src) // and the source's
+	k.held = src.holdings()
 	state.Functions = state.Functions || !o.wantsLibraries()
 	if err := k.prepare(ctx, src, !state.Functions, !resumed && !o.SinglePass); err != nil {
 		return nothingWritten(ctx, err)
@@ -124,6 +125,9 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	}
 	defer t.close()
 	if err := t.routeToShards(ctx, o.To); err != nil {
+		return nothingWritten(ctx, err)
+	}
+	if err := k.mayRestoreJobs(t); err != nil {
 		return nothingWritten(ctx, err)
 	}
 	if err := state.save(); err != nil { // from now on the target may hold keys
@@ -146,8 +150,9 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 			return err
 		}
 	}
-	_, _ = warnings.WriteTo(o.Err)
-	warnOfIdleConsumers(o.Err, t.c)
+	if !k.sendsJobs() {
+		warnOfIdleConsumers(o.Err, t.c)
+	}
 	remote.WarnOfUnowned(o.Err, t.c)
 	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+recognized()+k.summary()+src.method())
 	return err
@@ -156,10 +161,13 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 // prepare takes the snapshots, and reads what is needed before the first write.
 func (k *keyCheck) prepare(ctx context.Context, src *dataset, libraries, check bool) error {
 	if !k.Scan && k.Resume == "" {
+		src.ownForm = k.medium != attribute.Redis
 		if err := src.takeSnapshots(ctx, k.Format.TempDir, k.Output); err != nil {
 			return err
 		}
 	}
+	k.medium = min(k.medium, src.medium())
+	nameLost(k.Err, k.held, k.medium, k.wantsLibraries())
 	if libraries {
 		payload, err := src.functions(k.Format)
 		if err == nil && payload != nil {
@@ -229,7 +237,10 @@ func (k *keyCheck) copyAll(ctx context.Context, src *dataset, t *target, state *
 	send := k.sending(t)
 	if !src.scanned() {
 		progress := func(done, total int) { k.Progress("copy", done, total) }
-		return t.finish(src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return send(e) }))
+		if err := t.finish(src.each(ctx, k.Format, k.DB, progress, func(_ part, e RDBEntry) error { return send(e) })); err != nil {
+			return err
+		}
+		return k.sendJobs(t, func(visit func(RDBEntry) error) error { return src.records(ctx, k.Format, visit) })
 	}
 	parts, total := src.parts(state.Only)
 	for _, p := range parts {

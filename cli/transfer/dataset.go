@@ -11,15 +11,17 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/slots"
 )
 
 // dataset is the set of servers that together hold all keys.
 type dataset struct {
-	from   Server
-	shards []*source
-	slots  remote.SlotMap // of a Redis Cluster,
-	moves  string         // and what shows that they have moved and come back
+	from    Server
+	shards  []*source
+	ownForm bool           // only evald will load the snapshots
+	slots   remote.SlotMap // of a Redis Cluster,
+	moves   string         // and what shows that they have moved and come back
 
 	stamp     string       // of evald's shards
 	unchanged func() error // fails if stamp is out of date
@@ -263,17 +265,19 @@ func (d *dataset) each(ctx context.Context, format RDBFormat, only int, progress
 // functions returns the libraries of all shards as a FUNCTION DUMP payload, nil if there are none. Redis Cluster does not
 // keep them equal, so they are merged.
 func (d *dataset) functions(format RDBFormat) ([]byte, error) {
-	var all []string
+	var all rdb.Libraries
 	byName := map[string]string{}
 	for _, s := range d.shards {
-		sources, err := s.libraries(format)
+		l, err := s.libraries(format)
 		if err != nil {
 			return nil, err
 		}
-		for _, code := range sources {
+		all.Rows = append(all.Rows, l.Rows...)
+		for _, source := range l.Code {
+			code := string(source)
 			name := libraryNameOf(code)
 			if other, ok := byName[name]; !ok {
-				all, byName[name] = append(all, code), code
+				all.Code, byName[name] = append(all.Code, source), code
 			} else if other != code {
 				return nil, s.wrap(fmt.Errorf("library %s differs between the primaries: load one version on all of them", name))
 			}
@@ -282,10 +286,10 @@ func (d *dataset) functions(format RDBFormat) ([]byte, error) {
 			break
 		}
 	}
-	if len(all) == 0 {
+	if len(all.Code)+len(all.Rows) == 0 {
 		return nil, nil
 	}
-	return format.DumpCode(all), nil
+	return new(rdb.Writer).Libraries(all), nil
 }
 
 // method ends the line that reports a copy.

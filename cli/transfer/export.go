@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/attribute"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/files"
 )
 
@@ -36,21 +38,23 @@ func (o Export) Run(ctx context.Context, from Server, path string) error {
 	}
 	defer src.close()
 	x := exporter{Export: o, src: src}
-	var warnings bytes.Buffer // the connections may not outlast the export
-	warnOfIndexes(&warnings, src)
-	warnOfUnexportedJobs(&warnings, src)
+	warnOfIndexes(o.Err, src)
+	held := src.holdings()
 	err = files.Replace(path, func(f *os.File) error {
 		if !o.Scan {
 			if err := src.takeSnapshots(ctx, filepath.Dir(path), o.Output); err != nil {
 				return err
 			}
 		}
+		if x.medium = src.medium(); o.For != "" {
+			x.medium = attribute.Redis
+		}
+		nameLost(o.Err, held, x.medium, from.DB == AllDatabases)
 		return x.write(ctx, newWriter(f), from.DB)
 	})
 	if err != nil {
 		return err
 	}
-	_, _ = warnings.WriteTo(o.Err)
 	if x.moduleKey != nil && o.For != "" {
 		fmt.Fprintf(o.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}
@@ -84,8 +88,10 @@ const rdbArrayType = 28
 type exporter struct {
 	Export
 	src      *dataset
-	oneDB    bool // the file has one database, and no libraries
-	unlisted bool // the source may have modules whose code it does not show
+	medium   attribute.Medium
+	plain    rdb.Writer // removes attributes
+	oneDB    bool       // the file has one database, and no libraries
+	unlisted bool       // the source may have modules whose code it does not show
 	keys     int
 	version  int                        // of the file
 	check    func(payload []byte) error // nil unless the source is evald
@@ -146,6 +152,13 @@ func (x *exporter) write(ctx context.Context, w RDBWriter, only int) error {
 	var seen *keySet
 	progress := func(done, total int) { x.Progress("export", done, total) }
 	err := x.src.each(ctx, x.Format, only, progress, func(p part, e RDBEntry) error {
+		if e.Record {
+			if current = nil; !x.medium.Holds(attribute.Jobs) {
+				return nil
+			}
+			w.SelectRecords()
+			return w.Key(e.Key, 0, e.Payload)
+		}
 		if current == nil || p != *current {
 			w.SelectDB(p.number, uint64(p.keys), uint64(p.expiring))
 			current, seen = &part{p.database, p.shard}, newKeySet()
@@ -164,6 +177,9 @@ func (x *exporter) write(ctx context.Context, w RDBWriter, only int) error {
 
 // entry writes a key, unless it is left out.
 func (x *exporter) entry(w RDBWriter, e RDBEntry) error {
+	if x.medium == attribute.Redis {
+		e.Payload = x.plain.WithAttributes(e.Payload, nil)
+	}
 	if err := x.loadable(e); err != nil {
 		return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
 	}

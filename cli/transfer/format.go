@@ -26,6 +26,8 @@ type RDBFormat struct {
 	// NewModuleCheck is NewCheck for the types that the libraries of a FUNCTION DUMP payload declare. It fails if they do not load.
 	// Without whole, it passes only the beginning of a large value through its load callback.
 	NewModuleCheck func(parameters map[string]string, libraries []byte, whole bool) (func(RDBEntry) error, error)
+	// NewLayoutCheck returns a function that fails if a server with these libraries would misread a value from evald.
+	NewLayoutCheck func(libraries []byte) (func(payload []byte) error, error)
 	// ModuleCode returns the libraries of a FUNCTION DUMP payload that declare a module, and those that they require.
 	ModuleCode func(payload []byte) (sources []string, err error)
 	// ReadCode is the reverse of DumpCode.
@@ -56,7 +58,8 @@ type RDBReader interface {
 
 // RDBEntry is one key, or one function library. Key and Payload are valid until the next one is read.
 type RDBEntry struct {
-	Function bool // a library: only Payload counts, for FUNCTION RESTORE
+	Function bool // a library, or the attributes of all: only Payload counts, for FUNCTION RESTORE
+	Record   bool // a job or dead letter: see rdb.RecordsDB
 	DB       int
 	Key      []byte
 	Payload  []byte // as DUMP gives it
@@ -70,6 +73,7 @@ type RDBWriter interface {
 	Aux(name, value string)
 	Functions(payload []byte) error // as FUNCTION DUMP gives it
 	SelectDB(db int, keys, expiring uint64)
+	SelectRecords()
 	Key(key []byte, expireAt int64, payload []byte) error
 	Close() (version int, err error)
 }

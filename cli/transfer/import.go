@@ -12,6 +12,8 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/attribute"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/compressed"
 	"github.com/evald/evald/internal/wire/respclient"
 )
@@ -79,8 +81,10 @@ func (format RDBFormat) LibrariesIn(path string) (sources []string) {
 // check reads the file to its end and decodes the values that are to be imported.
 func (f *rdbFile) check(ctx context.Context, k *keyCheck) (keys, libraries int, err error) {
 	err = f.each(ctx, "check, MB", func(e RDBEntry) error {
+		k.census(e)
 		if e.Function {
-			libraries++
+			code, _ := rdb.DecodeFunctions(e.Payload)
+			libraries += len(code)
 			if err := f.format.CheckCode(e.Payload); err != nil {
 				return fmt.Errorf("%s: %s: %w", f.path, subject{function: true}, err)
 			}
@@ -89,8 +93,10 @@ func (f *rdbFile) check(ctx context.Context, k *keyCheck) (keys, libraries int, 
 			}
 			return k.libraries.add(e.Payload)
 		}
-		keys++
-		if err := k.key(e); err != nil {
+		if !e.Record {
+			keys++
+		}
+		if err := k.key(k.forTarget(e)); err != nil {
 			return fmt.Errorf("%s: %w", f.path, err)
 		}
 		return nil
@@ -109,15 +115,17 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	}
 	var limits map[string]string
 	var deployed Modules
+	medium := attribute.File
 	var unreachable error // what is wrong with the file is reported first
 	if o.To.Dial != nil {
 		var conn *respclient.Client
 		if conn, unreachable = o.To.Dial.Client(ctx, o.To.Addr); unreachable == nil {
-			limits, deployed = limitsOf(conn), o.deployedOn(conn)
+			limits, deployed, medium = limitsOf(conn), o.deployedOn(conn), mediumOf(conn)
 			conn.Close() // the check may outlast the server's idle timeout
 		}
 	}
 	k := o.newKeyCheck(limits)
+	k.medium = medium
 	if err := k.useModules(deployed); err != nil {
 		return fail(err)
 	}
@@ -133,6 +141,9 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	}
 	for _, text := range f.warnings {
 		fmt.Fprintln(o.Err, "warning:", text)
+	}
+	if !o.ForReplay {
+		nameLost(o.Err, k.held, k.medium, o.wantsLibraries())
 	}
 	if o.CheckOnly {
 		_, err = fmt.Fprintf(o.Out, "%s is intact: %d keys, %d function libraries%s\n", path, keys, libraries, k.summary())
@@ -163,6 +174,9 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	if err := t.routeToShards(ctx, k.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
+	if err := k.mayRestoreJobs(t); err != nil {
+		return nothingWritten(ctx, err)
+	}
 	recognized := t.countRecognized(ctx, k.To)
 	if err := k.sendLibraries(t); err != nil {
 		return t.stopped(ctx, err)
@@ -172,7 +186,7 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 			if e.Function || e.Payload[0] != rdbModuleType || k.skips(e) {
 				return nil
 			}
-			return k.key(e)
+			return k.key(k.forTarget(e))
 		})
 		if err := errors.Join(err, k.verdict()); err != nil {
 			return t.stopped(ctx, err)
@@ -180,8 +194,8 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	}
 	expired := 0
 	err = f.each(ctx, "import, MB", func(e RDBEntry) error {
-		switch {
-		case e.Function || !k.wants(e.DB, e.Key) || k.skips(e):
+		switch e = k.forTarget(e); {
+		case e.Function || e.Record || !k.wants(e.DB, e.Key) || k.skips(e):
 			return nil
 		case k.expired(e):
 			expired++
@@ -193,11 +207,16 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 		}
 		return t.key(e)
 	})
-	if err := t.finish(err); err != nil {
+	if err = t.finish(err); err == nil {
+		err = k.sendJobs(t, func(visit func(RDBEntry) error) error { return f.each(ctx, "jobs, MB", visit) })
+	}
+	if err != nil {
 		return t.stopped(ctx, err)
 	}
 	if !k.ForReplay {
-		warnOfIdleConsumers(k.Err, t.c)
+		if k.undescribed || !k.sendsJobs() {
+			warnOfIdleConsumers(k.Err, t.c)
+		}
 		remote.WarnOfUnowned(k.Err, t.c)
 	}
 	_, err = fmt.Fprintf(k.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/engine/attribute"
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -22,6 +24,9 @@ type importedLibraries struct {
 	opaque   [][]byte             // payloads, if the format has no ReadCode
 	deployed Modules              // on the target
 	check    func(RDBEntry) error // of values with the types of all these; nil until it is needed
+	layout   func([]byte) error   // likewise, of their layouts
+	rows     []rdb.Row            // their attributes
+	deploys  bool                 // see rdb.Libraries
 	written  int
 	skipped  int
 }
@@ -34,7 +39,39 @@ func (l *importedLibraries) add(payload []byte) error {
 	}
 	sources, err := l.format.ReadCode(payload)
 	l.addSources(sources)
+	all, _ := rdb.DecodeLibraries(slices.Clone(payload)) // ReadCode reports an error
+	l.rows = append(l.rows, all.Rows...)
 	return err
+}
+
+// describe chooses the attributes that the target gets. A library that the import does not write keeps its own, except with replace.
+func (l *importedLibraries) describe(medium attribute.Medium, deploys, replace bool) {
+	written := map[string]bool{}
+	for _, source := range l.sources {
+		written[libraryNameOf(source)] = true
+	}
+	l.deploys = deploys && medium != attribute.Redis
+	l.rows = slices.DeleteFunc(l.rows, func(row rdb.Row) bool {
+		id := attribute.ID(row.Name[0])
+		return deploys || !medium.Holds(id) || id == attribute.Owners && !replace && !written[string(row.Name[1:])]
+	})
+}
+
+// payload returns that of FUNCTION RESTORE. Unless it has all libraries, it has only the attributes of its one.
+func (l *importedLibraries) payload(sources []string, all bool) []byte {
+	content := rdb.Libraries{Deploys: l.deploys}
+	for _, row := range l.rows {
+		if name, _, _ := strings.Cut(string(row.Name[1:]), "/"); all || name == libraryNameOf(sources[0]) {
+			content.Rows = append(content.Rows, row)
+		}
+	}
+	if content.Rows == nil && !content.Deploys {
+		return l.format.DumpCode(sources)
+	}
+	for _, source := range sources {
+		content.Code = append(content.Code, []byte(source))
+	}
+	return new(rdb.Writer).Libraries(content)
 }
 
 // addSources leaves out a module that the target has already.
@@ -44,7 +81,7 @@ func (l *importedLibraries) addSources(sources []string) {
 	}
 	for _, source := range sources {
 		if !l.added[source] && !slices.Contains(l.deployed.Sources, source) {
-			l.sources, l.added[source], l.check = append(l.sources, source), true, nil
+			l.sources, l.added[source], l.check, l.layout = append(l.sources, source), true, nil, nil
 		}
 	}
 }
@@ -64,10 +101,10 @@ func (l *importedLibraries) send(t *target, skip bool, log io.Writer) error {
 		}
 		l.written++
 	}
-	if len(l.sources) == 0 {
+	if len(l.sources)+len(l.rows) == 0 {
 		return nil
 	}
-	switch err := t.functions(l.format.DumpCode(l.sources)); {
+	switch err := t.functions(l.payload(l.sources, true)); {
 	case err == nil:
 		l.written = len(l.sources)
 		return nil
@@ -82,11 +119,11 @@ func (l *importedLibraries) send(t *target, skip bool, log io.Writer) error {
 // sendEach writes the libraries that the target takes. It tries the others again while any succeeds, since they may require it.
 func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 	waiting := l.sources
-	l.sources, l.added, l.deployed, l.check = nil, nil, Modules{}, nil // from now on the target knows which types exist
+	l.sources, l.added, l.deployed, l.check, l.layout = nil, nil, Modules{}, nil, nil // from now on the target knows which types exist
 	for {
 		var refused, reasons []string
 		for _, source := range waiting {
-			switch err := t.functions(l.format.DumpCode([]string{source})); {
+			switch err := t.functions(l.payload([]string{source}, false)); {
 			case err == nil:
 				l.written++
 			case refusesCode(err):

@@ -57,10 +57,10 @@ func (k *keyCheck) useModules(deployed Modules) error {
 	return nil
 }
 
-// sendLibraries writes the libraries. It then loads those of --module as a deployment does, because FUNCTION RESTORE gives the commands
-// with the flag run-as-owner no owner.
+// sendLibraries writes the libraries. It then loads those of --module, which gives them this user as their owner.
 func (k *keyCheck) sendLibraries(t *target) error {
 	named := slices.DeleteFunc(slices.Clone(k.Modules), func(source string) bool { return !slices.Contains(k.libraries.sources, source) })
+	k.libraries.describe(k.medium, k.ForReplay, k.Replace)
 	if err := k.libraries.send(t, k.SkipUnsupported, k.Err); err != nil {
 		return err
 	}
@@ -81,6 +81,20 @@ func (l *importedLibraries) future() []string {
 	}
 	kept := slices.DeleteFunc(slices.Clone(l.deployed.Sources), func(old string) bool { return replaced[libraryNameOf(old)] })
 	return append(kept, l.sources...)
+}
+
+// checkLayout compares the layout of a module's value with that of the library which will read it.
+func (k *keyCheck) checkLayout(e RDBEntry) error {
+	l := &k.libraries
+	if l.layout == nil {
+		l.layout = func([]byte) error { return nil }
+		if sources := l.future(); len(sources) > 0 && k.Format.NewLayoutCheck != nil {
+			if check, err := k.Format.NewLayoutCheck(k.Format.DumpCode(sources)); err == nil {
+				l.layout = check // after an error only RESTORE makes the check: they may need one of the target's libraries
+			}
+		}
+	}
+	return l.layout(e.Payload)
 }
 
 // checkDeclared checks a module's value with the library that declares its type. For other types it returns errors.ErrUnsupported.

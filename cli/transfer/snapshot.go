@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/server/redisrepl"
 )
 
 // takeSnapshots keeps them in dir, or in TMPDIR for "". If a server refuses, it says so, and the dataset is read by SCAN.
@@ -71,7 +72,7 @@ func (d *dataset) receiveAll(ctx context.Context, dir string, out Output) error 
 	for _, list := range byHost {
 		receiving.Go(func() {
 			for _, s := range list {
-				if err := s.takeSnapshot(ctx, d.from.Dial, dir, log, progress); err != nil {
+				if err := s.takeSnapshot(ctx, d, dir, log, progress); err != nil {
 					cancel(s.wrap(err))
 					return
 				}
@@ -87,13 +88,16 @@ type writerFunc func([]byte) (int, error)
 func (w writerFunc) Write(p []byte) (int, error) { return w(p) }
 
 // takeSnapshot fills s.snapshot, and copies its bytes to progress.
-func (s *source) takeSnapshot(ctx context.Context, dial remote.Dial, dir string, log, progress io.Writer) error {
-	conn, err := s.dialAgain(ctx, dial)
+func (s *source) takeSnapshot(ctx context.Context, d *dataset, dir string, log, progress io.Writer) error {
+	conn, err := s.dialAgain(ctx, d.from.Dial)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if d.ownForm && s.attributes {
+		_, _ = respclient.New(conn).Do("REPLCONF", redisrepl.AttributesOption, "1") // it only saves work
+	}
 	request, err := NewFullSync(conn, s.evald, log)
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (s *source) takeSnapshot(ctx context.Context, dial remote.Dial, dir string,
 			return err
 		}
 		conn.Close()
-		return s.takeSnapshot(ctx, dial, dir, io.Discard, progress)
+		return s.takeSnapshot(ctx, d, dir, io.Discard, progress)
 	}
 	if s.snapshot, err = tempFile(dir); err != nil {
 		return err

@@ -35,6 +35,7 @@ type source struct {
 	absolute   bool   // it knows PEXPIRETIME (Redis 7.0)
 	sharded    bool   // it has only a part of the keys
 	evald      bool
+	attributes bool // see remote.KeepsAttributes
 
 	// As of the connection's start:
 	loading   bool
@@ -77,7 +78,7 @@ func (s *source) describe() error {
 	}
 	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], remote.IsRedisCluster(info)
 	s.evald, s.databases, s.now = info["evald_version"] != "", databasesIn(info), info.Int("server_time_usec")/1000
-	s.loading = info["loading"] == "1"
+	s.loading, s.attributes = info["loading"] == "1", remote.KeepsAttributes(info)
 	s.position = redisrepl.Position{ID: info["master_replid"], Offset: info.Int("master_repl_offset")}
 	ask := remote.AskOn(s.c)
 	ask.NoTouch()
@@ -122,13 +123,11 @@ func databasesIn(info reply.Info) (list []database) {
 
 func (d database) in(only int) bool { return only == AllDatabases || only == d.number }
 
-// libraries returns the code of the function libraries.
-func (s *source) libraries(format RDBFormat) (sources []string, err error) {
+// libraries returns the function libraries.
+func (s *source) libraries(format RDBFormat) (all rdb.Libraries, err error) {
 	add := func(payload []byte) error {
-		list, err := rdb.DecodeFunctions(payload)
-		for _, code := range list {
-			sources = append(sources, string(code))
-		}
+		l, err := rdb.DecodeLibraries(slices.Clone(payload))
+		all.Code, all.Rows = append(all.Code, l.Code...), append(all.Rows, l.Rows...)
 		if err != nil {
 			return s.wrap(fmt.Errorf("%s: %w", subject{function: true}, err))
 		}
@@ -141,19 +140,19 @@ func (s *source) libraries(format RDBFormat) (sources []string, err error) {
 			}
 			return add(e.Payload)
 		})
-		return sources, err
+		return all, err
 	}
 	const footer = 10 // without libraries the payload has only its footer
 	v, err := s.c.Do("FUNCTION", "DUMP")
 	switch {
 	case err != nil && remote.Refused(err) && strings.Contains(err.Error(), "unknown command"):
-		return nil, nil
+		return all, nil
 	case err != nil:
-		return nil, s.wrap(err)
+		return all, s.wrap(err)
 	case len(v.Bytes()) > footer:
 		err = add(v.Bytes())
 	}
-	return sources, err
+	return all, err
 }
 
 func (s *source) selectDB(db int) error {

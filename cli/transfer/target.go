@@ -31,6 +31,8 @@ type target struct {
 	broken   bool      // the connection ended: replies are missing
 	keys     int       // acknowledged
 	existing int       // keys that missing has left
+	jobs     int       // and dead letters, acknowledged
+	slotKeys []string  // see keysBySlot
 
 	stringOf func(key, payload []byte) ([]byte, bool) // nil: strings are not batched
 	batch    *stringBatch                             // not queued yet
@@ -44,6 +46,7 @@ type subject struct {
 	key      string
 	db       int
 	function bool
+	job      bool
 	batch    *stringBatch
 }
 
@@ -52,6 +55,8 @@ func (d subject) String() string {
 	switch {
 	case d.function:
 		return "the function libraries"
+	case d.job:
+		return "a job or dead letter"
 	case len(d.key) > most:
 		return fmt.Sprintf("key %q... of database %d", d.key[:most], d.db)
 	}
@@ -77,6 +82,11 @@ func (t *target) key(e RDBEntry) error {
 	if !t.addToBatch(e) {
 		t.queueRestore(e)
 	}
+	return t.pace()
+}
+
+// pace sends the queued commands if they fill a pipeline.
+func (t *target) pace() error {
 	if len(t.waiting)-t.inFlight >= pipelineCommands || t.c.Queued() >= pipelineBytes {
 		t.advance()
 	}
@@ -105,7 +115,7 @@ func (t *target) queueRestore(e RDBEntry) {
 
 // advance sends the queued pipeline, and receives the replies that fall out of the window.
 func (t *target) advance() {
-	window := (len(t.waiting) - t.inFlight) * min(1+(t.keys+t.existing)/1024, maxInFlight)
+	window := (len(t.waiting) - t.inFlight) * min(1+(t.keys+t.existing+t.jobs)/1024, maxInFlight)
 	t.flush()
 	t.receive(t.inFlight - window)
 }
@@ -233,6 +243,8 @@ func (t *target) receive(n int) {
 		} else if err != nil {
 			t.fail(d.String(), err)
 			n = t.inFlight + 1
+		} else if d.job {
+			t.jobs++
 		} else {
 			t.keys++
 		}
@@ -266,6 +278,9 @@ func (t *target) written() string {
 
 // summary is a part of the line that reports an import.
 func (t *target) summary() string {
+	if t.jobs > 0 {
+		return fmt.Sprintf(", with %d jobs and dead letters", t.jobs)
+	}
 	if !t.missing {
 		return ""
 	}

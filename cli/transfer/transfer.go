@@ -41,7 +41,7 @@ type Import struct {
 	Replace         bool   // overwrite keys and libraries that exist
 	Missing         bool   // leave keys that exist unchanged
 	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
-	ForReplay       bool   // the target is a test server, so File gives no advice on its consumers and owners
+	ForReplay       bool   // the target is a test server: it gets no jobs and no advice, and this user owns the libraries
 	Now             int64  // Unix time of the target in ms, if its clock is not the real one
 
 	Modules []string // the code of modules that the values need. They are written like imported libraries

@@ -1,13 +1,11 @@
 package transfer
 
-// This file deals with what is not a key or a library, and so is not copied: search indexes, jobs and the effects of triggers.
+// This file deals with what is not a key or a library, and so is not copied: search indexes and the effects of triggers.
 
 import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/evald/evald/cluster/remote"
@@ -28,24 +26,6 @@ func warningsOf(r RDBReader) []string {
 		return file.Skipped().Warnings()
 	}
 	return nil
-}
-
-// warnOfUnexportedJobs names what an RDB file cannot hold.
-func warnOfUnexportedJobs(w io.Writer, src *dataset) {
-	jobs, letters := map[string]int{}, map[string]int{}
-	for _, s := range src.shards {
-		for _, r := range remote.Registrations(s.c) {
-			name, n, dead := r["name"].String(), r["jobs"].Integer(), r["dead_letters"].Integer()
-			if dead > 0 || n > 0 && r["kind"].String() != "cron" {
-				jobs[name] += n
-				letters[name] += dead
-			}
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(jobs)) {
-		fmt.Fprintf(w, "warning: the file lacks %s and %s of %s; only a backup has them\n",
-			count(jobs[name], "waiting job"), count(letters[name], "dead letter"), name)
-	}
 }
 
 // muteTriggers keeps imported keys from firing triggers: the imported data has their effects already.

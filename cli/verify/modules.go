@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/rdb"
@@ -122,14 +123,10 @@ func (code *Code) loadModules(s *Server, side int, isEvald bool, needed map[stri
 
 // restoreLibraries loads libraries that may require each other.
 func (s *Server) restoreLibraries(sources []string) error {
-	var list [][]byte
-	for _, source := range sources {
-		list = append(list, []byte(source))
-	}
-	if list == nil {
+	if len(sources) == 0 {
 		return nil
 	}
-	return s.run("FUNCTION", "RESTORE", string(new(rdb.Writer).Functions(slices.Values(list))), "REPLACE")
+	return s.run("FUNCTION", "RESTORE", remote.Deployment(s.run, sources), "REPLACE")
 }
 
 // addOriginals adds the commands of C modules that evald lacks, so that their keys are known.

@@ -46,7 +46,7 @@ func Ownerships(c *respclient.Client) map[string]Ownership {
 	return all
 }
 
-// WarnOfUnowned names the libraries whose flagged functions refuse to run.
+// WarnOfUnowned names the libraries whose code waits for an owner.
 func WarnOfUnowned(w io.Writer, c *respclient.Client) {
 	all := Ownerships(c)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -54,6 +54,30 @@ func WarnOfUnowned(w io.Writer, c *respclient.Client) {
 			fmt.Fprintf(w, "warning: %s has no owner, so its functions with the flag run-as-owner fail until TRIGGER OWNER %[1]s <user>\n", name)
 		}
 	}
+	waiting := map[string]string{}
+	for _, r := range Registrations(c) {
+		if library := r["library"].String(); library != "" && (r["owner"].String() == "" || r["state"].String() == "unowned") {
+			waiting[library] = r["owner"].String()
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(waiting)) {
+		lack, remedy := "has no owner", ""
+		if waiting[name] != "" {
+			lack, remedy = fmt.Sprintf("belongs to the unknown user %q", waiting[name]), "you create that user, or run "
+		}
+		fmt.Fprintf(w, "warning: %s %s, so its jobs wait and its triggers refuse writes until %sTRIGGER OWNER %[1]s <user>\n", name, lack, remedy)
+	}
+}
+
+// Deployment returns a payload with which FUNCTION RESTORE loads libraries as FUNCTION LOAD would, so that those without an owner get this
+// user. It tries an empty one first. A server that refuses it gets the plain payload.
+func Deployment(run func(args ...string) error, sources []string) string {
+	l := rdb.Libraries{Deploys: true}
+	l.Deploys = run("FUNCTION", "RESTORE", string(new(rdb.Writer).Libraries(l))) == nil
+	for _, source := range sources {
+		l.Code = append(l.Code, []byte(source))
+	}
+	return string(new(rdb.Writer).Libraries(l))
 }
 
 // LoadedSources returns the code of the libraries that an evald runs, without the bundled ones. Unlike FUNCTION DUMP it has the modules of

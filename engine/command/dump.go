@@ -19,7 +19,7 @@ func genericDump() []Spec {
 			Tips: []string{"nondeterministic_output"}},
 		{Name: "restore", Arity: -4, Since: "2.6.0", Do: restore,
 			Flags: Write | DenyOOM | Derives, Keys: FirstArg(OW | Update), Categories: "dangerous",
-			Syntax:  "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+			Syntax:  "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [NOATTRIBUTES]",
 			Summary: "Creates a key from the serialized representation of a value.",
 			Complexity: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized " +
 				"value, where N is the number of Redis objects composing the value and M their average size. " +
@@ -29,7 +29,7 @@ func genericDump() []Spec {
 		{Name: "restore-asking", Arity: -4, Since: "3.0.0", Do: restore,
 			Flags: Write | DenyOOM | Asking | Derives, Keys: FirstArg(OW | Update), Group: GroupServer,
 			Categories: "keyspace dangerous",
-			Syntax:     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+			Syntax:     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [NOATTRIBUTES]",
 			Summary:    "An internal command for migrating keys in a cluster.",
 			Complexity: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized " +
 				"value, where N is the number of Redis objects composing the value and M their average size. " +
@@ -63,6 +63,7 @@ func dump(c *Ctx) error {
 // restoring holds the options of RESTORE.
 type restoring struct {
 	replace, absolute bool
+	plain             bool  // NOATTRIBUTES: the payload counts as one from Redis
 	idle, freq        int64 // -1: not given
 }
 
@@ -75,6 +76,8 @@ func parseRestore(c *Ctx) (o restoring, err error) {
 			o.replace = true
 		case c.Is(i, "absttl"):
 			o.absolute = true
+		case c.Is(i, "noattributes"):
+			o.plain = true
 		case c.Is(i, "idletime") && more && o.freq < 0:
 			i++
 			if o.idle, err = c.Int(i); err != nil {
@@ -99,7 +102,7 @@ func parseRestore(c *Ctx) (o restoring, err error) {
 }
 
 // restore makes a key from DUMP's payload.
-// RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
+// RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency] [NOATTRIBUTES]
 func restore(c *Ctx) error {
 	o, err := parseRestore(c)
 	if err != nil {
@@ -116,12 +119,15 @@ func restore(c *Ctx) error {
 	if ttl < 0 {
 		return errInvalidTTL
 	}
-	codecs := c.KS.Codecs
+	codecs, payload := c.KS.Codecs, c.Args[3]
+	if o.plain && rdb.Intact(payload) && !engine.OnlyEvaldReads(payload) { // evald's own form must not lose its layout
+		payload = new(rdb.Writer).WithAttributes(payload, nil)
+	}
 	if c.KS.Replaying {
-		codecs = codecs.ForPrimary(c.Args[3])
+		codecs = codecs.ForPrimary(payload)
 	}
 	// As for any command, what is not much larger than the request is covered by the check before the call.
-	v, err := codecs.DecodeInSteps(c.Args[3], func(bytes int64) bool {
+	v, err := codecs.DecodeInSteps(payload, func(bytes int64) bool {
 		return bytes <= int64(2*len(c.Args[3])+smallValue) || c.KS.Replaying || c.Env.Fits == nil || c.Env.Fits(bytes, bytes)
 	}, c.KS.YieldPoint)
 	switch {
@@ -134,6 +140,9 @@ func restore(c *Ctx) error {
 	case err != nil: // too new, or unsupported
 		return Error("ERR " + err.Error())
 	case v.Kind == rdb.Module:
+		if err := c.KS.CheckLayout(&v); err != nil {
+			return err
+		}
 		if err := codecs.AdjustRestored(&v, key); err != nil {
 			return err
 		}
@@ -159,7 +168,7 @@ func restore(c *Ctx) error {
 		c.DB.SetExpire(key, ttl)
 	}
 	c.DB.SetAccess(key, o.idle, int(o.freq))
-	c.DB.Recognize(key)             // a payload has no mark against eviction
+	c.DB.TakeAttributes(key, &v)
 	c.KS.Stats().Dirty = before + 1 // RESTORE counts as one change
 	c.Notify(engine.EventGeneric, "restore", key)
 	c.DB.NotifyReplaced(key, old)

@@ -97,7 +97,8 @@ func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 	if kind >= firstDivergentType && (from != to || kind == typeStreamListpacks4 || kind == typeStreamListpacks5 || carriesTemplate(kind)) {
 		v, err := Decode(payload)
 		if err == nil {
-			return w.divergent(v, to), nil
+			w.divergent(v, to)
+			return w.AddAttributes(v.Attributes), nil
 		}
 		if from != to || err == ErrFormat {
 			return nil, err

@@ -40,9 +40,10 @@ const (
 // maxItem limits the bytes of one key or value, which are held in memory.
 const maxItem = 4 << 30
 
-// Entry is one key of a file, or one function library.
+// Entry is one key of a file, one function library, the rows of all libraries, or one hidden record.
 type Entry struct {
-	Function bool   // a library: only Payload counts, for FUNCTION RESTORE
+	Function bool   // a library or rows: only Payload counts, for FUNCTION RESTORE
+	Record   bool   // see RecordsDB
 	DB       int    // the key's database
 	Key      []byte // valid until the next call of Next
 	Payload  []byte // for RESTORE; valid until the next call of Next
@@ -58,7 +59,9 @@ type FileReader struct {
 	// Preamble allows other data to follow, as in an append-only file. After io.EOF it starts at Offset.
 	Preamble bool
 
-	templates map[uint64]template
+	templates  map[uint64]template
+	attributes Attributes // of the next key
+	measures   bool       // only the end of a value is wanted, and buf has all of it
 
 	aux     map[string]string
 	skipped Skipped
@@ -86,19 +89,6 @@ func (f *FileReader) Offset() int64 { return f.base + int64(f.pos) }
 // Dialect returns the file's dialect, once Next has been called.
 func (f *FileReader) Dialect() Dialect { return dialectOf(f.version) }
 
-// Aux returns a short auxiliary field that Next has passed, such as repl-stream-db, or "".
-func (f *FileReader) Aux(name string) string { return f.aux[name] }
-
-func (f *FileReader) readAux() {
-	const maxFields, maxBytes = 64, 256
-	f.strings(2)
-	if f.err == nil && len(f.aux) < maxFields && len(f.item) <= maxBytes {
-		d := decoder{rest: f.item[1:]}
-		name := string(d.string())
-		f.aux[name] = string(d.string())
-	}
-}
-
 // Next returns the next entry. After the last one it returns io.EOF if the file's checksum is right.
 func (f *FileReader) Next() (Entry, error) {
 	if f.version == 0 && f.err == nil {
@@ -109,7 +99,9 @@ func (f *FileReader) Next() (Entry, error) {
 		f.item = f.item[:0]
 		switch op := f.byte(); op {
 		case opAux:
-			f.readAux()
+			if f.readAux(&e) {
+				return e, f.err
+			}
 		case opTemplate:
 			if f.version < int(typeVersion(typeTemplateArray)) || f.Dialect() == Valkey {
 				f.fail(fmt.Sprintf("unknown type or opcode %d", op))
@@ -188,6 +180,9 @@ func (f *FileReader) entry(e *Entry, kind byte) {
 	f.item = append(f.item[:0], kind)
 	if f.value(kind); f.err != nil && isNewer(f.version) && !errors.Is(f.err, ErrFooter) { // it may be a new encoding within a known type
 		f.err = fmt.Errorf("key %s, RDB type %d: %w", shortQuote(f.key), kind, f.err)
+	}
+	if takesAttributes(kind) {
+		f.item = bigcopy.Append(f.item, f.attributes)
 	}
 	e.Key, e.Payload = f.key, f.seal(f.item, f.Dialect().version(f.item[0])) // resolving a template changes the type
 }
@@ -478,6 +473,10 @@ func (f *FileReader) little(n int) (v uint64) {
 
 // raw appends the next n bytes to the item and returns them, nil after an error.
 func (f *FileReader) raw(n uint64) []byte {
+	if f.measures && f.err == nil && n <= uint64(len(f.buf)-f.pos) {
+		f.pos += int(n)
+		return f.buf[f.pos-int(n) : f.pos]
+	}
 	start := len(f.item)
 	if n > maxItem-uint64(min(start, maxItem)) {
 		f.fail("a key or value has more than 4 GB")

@@ -3,10 +3,13 @@ package rdb
 // This file writes RDB files as a stream, from DUMP payloads.
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/evald/evald/engine/attribute"
 )
 
 // FileWriter writes a file: auxiliary fields, then functions, then databases with their keys, then Close.
@@ -16,8 +19,11 @@ type FileWriter struct {
 	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom, timeseries, array, vectorset or other-modules.
 	// Key refuses such values. With xnack it also leaves out the state of idempotent producers.
 	Lacks []string
-	// Records asks the engine for its hidden records too. Only an evald replica can read such a file.
-	Records bool
+	// Medium says which attributes the file is to have. It is attribute.File at first. Every server loads such a file, but only an evald
+	// replica one of attribute.Link.
+	Medium attribute.Medium
+	// Layouts are those that the engine gives to the values of modules.
+	Layouts Layouts
 
 	dst       io.ReadWriteSeeker
 	w         Writer // its buffer holds the bytes that are not written yet
@@ -26,6 +32,18 @@ type FileWriter struct {
 	sum       uint64
 	version   uint16
 	err       error
+
+	records    bool       // the selected database is RecordsDB
+	attributes Attributes // of the last key
+}
+
+// Layouts has the attribute.Layout of values by their type. A map in use is replaced, never modified.
+type Layouts map[TypeVersion][]byte
+
+// A TypeVersion is one version of a module's type, as the engine stores it.
+type TypeVersion struct {
+	Name    string
+	Version int
 }
 
 // NewFileWriter starts a file for Redis in dst, which must be empty.
@@ -33,7 +51,7 @@ func NewFileWriter(dst io.ReadWriteSeeker) *FileWriter { return NewFileWriterFor
 
 // NewFileWriterFor starts a file for servers of a dialect. Key takes payloads of either dialect.
 func NewFileWriterFor(dst io.ReadWriteSeeker, d Dialect) *FileWriter {
-	f := &FileWriter{dst: dst, dialect: d, version: writeVersion}
+	f := &FileWriter{dst: dst, dialect: d, version: writeVersion, Medium: attribute.File}
 	f.w.NoCompression = true // keys are short, and payloads come compressed
 	f.header()
 	return f
@@ -49,25 +67,33 @@ func (f *FileWriter) header() {
 }
 
 // Aux writes an auxiliary field.
-func (f *FileWriter) Aux(name, value string) {
-	f.w.buf = append(f.w.buf, opAux)
-	f.w.string([]byte(name))
-	f.w.string([]byte(value))
-}
+func (f *FileWriter) Aux(name, value string) { f.w.aux(name, []byte(value)) }
 
-// Functions writes the libraries of FUNCTION DUMP's payload.
+// Functions writes the libraries of FUNCTION DUMP's payload, and those of its rows that the medium holds.
 func (f *FileWriter) Functions(payload []byte) error {
-	b, err := body(payload)
+	l, err := DecodeLibraries(payload)
 	if err != nil {
 		return err
 	}
-	f.w.buf = append(f.w.buf, b...)
+	rows := slices.DeleteFunc(l.Rows, func(row Row) bool { return !f.Medium.Holds(attribute.ID(row.Name[0])) })
+	payload = f.converter.Libraries(Libraries{Code: l.Code, Rows: rows})
+	f.w.buf = append(f.w.buf, payload[:len(payload)-footerSize]...)
 	return f.flush()
+}
+
+// SelectRecords makes Key write hidden records, until the next SelectDB.
+func (f *FileWriter) SelectRecords() {
+	if f.Medium == attribute.Link { // as a replica of 0.8.0 expects them
+		f.SelectDB(RecordsDB, 0, 0)
+	} else {
+		f.records = true
+	}
 }
 
 // SelectDB starts a database. keys and expiring are estimates of how many keys follow, and how many of them
 // expire.
 func (f *FileWriter) SelectDB(db int, keys, expiring uint64) {
+	f.records = false
 	f.w.buf = append(f.w.buf, opSelectDB)
 	f.w.length(uint64(db))
 	f.w.buf = append(f.w.buf, opResizeDB)
@@ -77,6 +103,21 @@ func (f *FileWriter) SelectDB(db int, keys, expiring uint64) {
 
 // Key writes a key with DUMP's payload; expireAt is in unix milliseconds, 0 for never.
 func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
+	a := AttributesOf(payload)
+	return f.key(key, expireAt, payload, len(a), a)
+}
+
+// KeyWith is Key for a payload that has no attributes yet.
+func (f *FileWriter) KeyWith(key []byte, expireAt int64, payload []byte, a Attributes) error {
+	return f.key(key, expireAt, payload, 0, a)
+}
+
+// key takes a payload with tail bytes between its value and its footer.
+func (f *FileWriter) key(key []byte, expireAt int64, payload []byte, tail int, a Attributes) error {
+	if f.records {
+		f.w.aux(auxRecord, append(appendField(nil, key), payload...))
+		return f.flushIfFull()
+	}
 	payload, err := f.converter.Convert(payload, f.dialect)
 	if err != nil {
 		return err
@@ -87,9 +128,9 @@ func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
 			return err
 		}
 		v.Stream.DropProducers()
-		payload = f.converter.Stream(v.Stream)
+		payload, tail = f.converter.Stream(v.Stream), 0
 	}
-	b := payload[:len(payload)-footerSize]
+	b := payload[:len(payload)-footerSize-tail]
 	if b[0] == opKeyMeta {
 		return UnsupportedError{"a key with module metadata"}
 	}
@@ -97,12 +138,20 @@ func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
 		return fmt.Errorf("key %.80q needs %s, which the receiver lacks", key, need)
 	}
 	f.version = max(f.version, uint16(PayloadVersion(payload)))
+	if f.Medium != attribute.Redis && !bytes.Equal(a, f.attributes) {
+		f.attributes = bytes.Clone(a)
+		f.w.aux(auxKeys, a)
+	}
 	if expireAt != 0 {
 		f.w.buf = binary.LittleEndian.AppendUint64(append(f.w.buf, opExpireMillis), uint64(expireAt))
 	}
 	f.w.buf = append(f.w.buf, b[0])
 	f.w.string(key)
 	f.w.buf = append(f.w.buf, b[1:]...)
+	return f.flushIfFull()
+}
+
+func (f *FileWriter) flushIfFull() error {
 	if len(f.w.buf) < 256<<10 {
 		return f.err
 	}

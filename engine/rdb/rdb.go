@@ -109,6 +109,9 @@ type Value struct {
 	Module  *ModuleData
 	Loaded  any // Module as the engine holds it: see engine.ModuleCodecs.Decode
 
+	Attributes Attributes
+	Written    TypeVersion // of Loaded, before any callback has upgraded it
+
 	nodes  []listNode // see DecodePacked
 	packed int        // items in nodes
 }
@@ -134,6 +137,12 @@ func checksum(b []byte) uint64 { return crc.Update(0, b) }
 func appendFooter(b []byte, version uint16) []byte {
 	b = binary.LittleEndian.AppendUint16(b, version)
 	return binary.LittleEndian.AppendUint64(b, checksum(b))
+}
+
+// Intact reports whether a payload's checksum is right.
+func Intact(payload []byte) bool {
+	_, err := body(payload)
+	return err == nil
 }
 
 // body checks a payload's footer and returns the bytes before it.

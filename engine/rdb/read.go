@@ -48,7 +48,6 @@ func DecodeLazily(payload []byte, fits func(bytes int64) bool, yield func(bytes 
 	if what := reassignedType(b[0], PayloadVersion(payload)); what != "" {
 		return Value{}, UnsupportedError{what}
 	}
-	// Bytes behind the value are ignored, as in Redis.
 	r := &decoder{rest: b[1:], fits: fits, yield: yield}
 	var v Value
 	if b[0] >= firstDivergentType && dialectOf(PayloadVersion(payload)) == Valkey {
@@ -68,33 +67,19 @@ func DecodeLazily(payload []byte, fits func(bytes int64) bool, yield func(bytes 
 	if r.bad {
 		return Value{}, ErrFormat
 	}
+	if v.Attributes, err = decodeAttributes(r.rest); err != nil { // other bytes behind the value are ignored, as in Redis
+		return Value{}, err
+	}
 	return v, nil
 }
 
 // DecodeString returns the value of an intact payload of a string. It does no work for another type.
-func DecodeString(payload []byte) ([]byte, bool) {
+func DecodeString(payload []byte) (Value, bool) {
 	if len(payload) == 0 || payload[0] != typeString {
-		return nil, false
+		return Value{}, false
 	}
 	v, err := DecodePacked(payload)
-	return v.String, err == nil
-}
-
-// DecodeFunctions reads the payload of FUNCTION DUMP and returns the code of each library.
-func DecodeFunctions(payload []byte) (code [][]byte, err error) {
-	b, err := body(payload)
-	if err != nil {
-		return nil, err
-	}
-	for r := (&decoder{rest: b}); len(r.rest) > 0; {
-		op := r.byte()
-		text := r.string()
-		if r.bad || op != opFunction2 {
-			return nil, ErrFormat
-		}
-		code = append(code, text)
-	}
-	return code, nil
+	return v, err == nil
 }
 
 // decoder consumes a payload's body. After an error it is bad and returns zero values.

@@ -26,7 +26,8 @@ func (w *Writer) Shift(payload []byte, ms int64) (_ []byte, unshifted bool, err 
 			shift(&v.Fields[i].ExpireAt)
 			v.Fields[i].ExpireAt = min(v.Fields[i].ExpireAt, maxFieldExpiry)
 		}
-		return w.divergent(v, dialectOf(PayloadVersion(payload))), false, nil
+		w.divergent(v, dialectOf(PayloadVersion(payload)))
+		return w.AddAttributes(v.Attributes), false, nil
 	}
 	for _, g := range v.Stream.Groups() {
 		for p, ok := g.NextPending(stream.ID{}); ok; p, ok = nextPending(p.ID, g.NextPending) {
@@ -38,7 +39,8 @@ func (w *Writer) Shift(payload []byte, ms int64) (_ []byte, unshifted bool, err 
 			shift(&c.ActiveTime)
 		}
 	}
-	return w.stream(v.Stream, max(payload[0], typeStreamListpacks2)), len(v.Stream.Producers()) > 0, nil
+	w.stream(v.Stream, max(payload[0], typeStreamListpacks2))
+	return w.AddAttributes(v.Attributes), len(v.Stream.Producers()) > 0, nil
 }
 
 // hasTimes reports whether a type is a stream, or a hash with expiring fields.

@@ -332,16 +332,6 @@ func nextPending(id stream.ID, from func(stream.ID) (stream.Pending, bool)) (str
 	return from(id)
 }
 
-// Functions serialises function libraries (FUNCTION DUMP), given by their code.
-func (w *Writer) Functions(code iter.Seq[[]byte]) []byte {
-	w.buf = w.buf[:0]
-	for c := range code {
-		w.buf = append(w.buf, opFunction2)
-		w.string(c)
-	}
-	return w.finish()
-}
-
 func (w *Writer) id(id stream.ID) {
 	w.length(id.Ms)
 	w.length(id.Seq)

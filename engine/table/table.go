@@ -28,6 +28,7 @@ type rows struct {
 	more   []omap.Map // the indexes after the first
 	staged []staging  // by index
 	bytes  int        // of the keys and rows
+	schema Schema     // of the row that was set last
 
 	// The last lookup. A write looks its key up for the module, the memory limit, the undo log and the change.
 	recentKey [32]byte
@@ -54,6 +55,14 @@ func (t *Table) Len() int {
 		return t.first.Len()
 	}
 	return t.rows.hash.Len()
+}
+
+// Schema returns that of a recent row of a table, or nil if it is empty.
+func (t *Table) Schema() Schema {
+	if t.Len() == 0 || t.rows == nil {
+		return nil
+	}
+	return t.rows.schema
 }
 
 // Bytes returns the summed lengths of the keys and values.
@@ -138,6 +147,9 @@ func (t *Table) Set(key, value []byte) (added bool) {
 func (r *rows) set(key, old, row []byte) (added bool) {
 	if r.bytes += len(row) - len(old); old == nil {
 		r.bytes += len(key)
+	}
+	if schema := row[:Schema(row).Len()]; !bytes.Equal(schema, r.schema) {
+		r.schema = append(r.schema[:0], schema...)
 	}
 	r.recentLen, r.recentRow = 0, nil
 	return r.hash.Set(key, row, 0)
@@ -245,7 +257,7 @@ func (t *Table) Clone() *Table {
 	t.Settle(nil)
 	c := &Table{first: *t.first.Clone()}
 	if r := t.rows; r != nil {
-		c.rows = &rows{hash: r.hash.Clone(nil), bytes: r.bytes}
+		c.rows = &rows{hash: r.hash.Clone(nil), bytes: r.bytes, schema: bytes.Clone(r.schema)}
 		for i := range r.more {
 			c.rows.more = append(c.rows.more, *r.more[i].Clone())
 		}

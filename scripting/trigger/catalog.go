@@ -19,7 +19,7 @@ const rowPrefix = namedrow.Trigger
 
 // libraryRow is replaced, never modified.
 type libraryRow struct {
-	Owner   []byte     `json:"owner"`
+	Owner   []byte     `json:"owner"` // empty: its code waits for one
 	Entries []entryRow `json:"registrations"`
 
 	// Since store format 9.
@@ -85,8 +85,8 @@ func (d *Dispatcher) store(library string, row *libraryRow) {
 	d.catalog.set(library, row)
 }
 
-// Deploy is called when the running unit has loaded, reloaded or removed these libraries. loaded are those that FUNCTION LOAD or
-// loadmodule has named. After an error the caller must restore them. It can raise engine.Conflict.
+// Deploy is called when the running unit has loaded, reloaded or removed these libraries. loaded are those that the user has
+// brought as their own: see owner.go. After an error the caller must restore them. It can raise engine.Conflict.
 func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 	waiting := slices.DeleteFunc(d.code.Waiting(libraries), func(name string) bool {
 		return d.catalog.rows[name] == nil || !d.catalog.rows[name].Functions
@@ -115,13 +115,16 @@ func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 	}
 	rows := make([]*libraryRow, len(libraries))
 	for i, library := range libraries {
-		old := d.catalog.rows[library]
+		old, claimed := d.catalog.rows[library], slices.Contains(loaded, library)
 		if old == nil || !old.Granted && len(old.Entries) == 0 {
-			old = &libraryRow{Owner: []byte(by.User)}
+			old = &libraryRow{}
 		}
 		row := &libraryRow{Owner: old.Owner}
+		if len(row.Owner) == 0 && claimed {
+			row.Owner = []byte(by.User)
+		}
 		if d.code.RunsAsOwner(library) {
-			row.Functions, row.Granted, rows[i] = true, old.Granted || slices.Contains(loaded, library), row
+			row.Functions, row.Granted, rows[i] = true, old.Granted || claimed, row
 		}
 		for _, r := range d.code.Registrations(library) {
 			switch {

@@ -37,6 +37,9 @@ func (d *Dispatcher) Commands() []command.Spec {
 			Summary: "Sets the user whose permissions a library's callbacks and run-as-owner functions have.", Complexity: "O(1)"},
 		{Name: "pause", Arity: 3, Do: d.setPaused, Flags: change, Syntax: "name", Placement: command.OnCatalog,
 			Summary: "Stops calling a callback.", Complexity: "O(1)"},
+		{Name: "restore", Arity: 5, Do: d.restoreRecord, Flags: change, Syntax: "slot-key name serialized-job",
+			Keys:    []command.KeySpec{command.At(2, command.NotKey)},
+			Summary: "Stores a job or dead letter of an export, for evald import.", Complexity: "O(log N) where N is the number of jobs"},
 		{Name: "resume", Arity: 3, Do: d.setPaused, Flags: change, Syntax: "name", Placement: command.OnCatalog,
 			Summary: "Ends the pause of a callback.", Complexity: "O(1)"},
 		{Name: "run", Arity: 4, Do: d.runNow, Flags: alone, Syntax: "name job-key", Placement: command.WithJob,
@@ -228,6 +231,37 @@ func (d *Dispatcher) cancel(c *command.Ctx) error {
 	}
 	c.Reply.Int(n)
 	return nil
+}
+
+// restoreRecord is TRIGGER RESTORE slot-key name body. The first argument only leads the call to the shard of the record.
+func (d *Dispatcher) restoreRecord(c *command.Ctx) error {
+	name, body := c.Args[3], c.Args[4]
+	slot, ok := engine.RecordSlot(name, body)
+	if !ok || !Exported(name) || slot != int(engine.Slot(c.Args[2])) {
+		return command.Error("ERR not a job or dead letter of that slot")
+	}
+	if db := int(name[1]); db >= d.ks.Databases() {
+		return command.Error(fmt.Sprintf("ERR the job or dead letter belongs to database %d, which is out of range", db))
+	}
+	if err := d.writable(); err != nil {
+		return err
+	}
+	if d.env.OutOfMemory {
+		return d.env.RefuseForMemory()
+	}
+	if err := d.ks.SetRecord(name, body); err != nil {
+		return command.Error("ERR " + err.Error())
+	}
+	if name[0] == letterClass {
+		d.CheckLetters()
+	}
+	c.Reply.Status("OK")
+	return nil
+}
+
+// Exported reports whether TRIGGER RESTORE takes the record of that name. A server schedules its cron jobs itself.
+func Exported(name []byte) bool {
+	return len(name) > 0 && (name[0] == timerClass || name[0] == consumerClass || name[0] == letterClass)
 }
 
 // backfill is TRIGGER BACKFILL name cursor. A failure undoes the whole step.

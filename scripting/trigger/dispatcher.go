@@ -332,8 +332,8 @@ func (d *Dispatcher) call(b *binding, e *Event) error {
 	e.DryRun, e.Urgent = d.mode&DryRun != 0, d.evicting
 	d.blocking = e.DryRun || !d.host.Yield() // a dry run is inside its command
 	e.Owner = d.host.Client(b.owner)
-	if e.Owner == nil {
-		return d.fail(b, "ERR the owner of library '"+b.library+"' no longer exists: see TRIGGER OWNER")
+	if e.Owner == nil || b.owner == "" {
+		return d.fail(b, lacksOwner(b.library, b.owner))
 	}
 	e.Private = false
 	err := b.Call(e)

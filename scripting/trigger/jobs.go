@@ -155,7 +155,8 @@ func (d *Dispatcher) earliest() (first *lane, at int64) {
 	}
 	for i := range d.lanes {
 		l := &d.lanes[i]
-		if next := max(l.q.Next(), l.notBefore); l.q.Len() > 0 && next != engine.Never && (first == nil || next < at) {
+		next := max(l.q.Next(), l.notBefore)
+		if l.q.Len() > 0 && next != engine.Never && (first == nil || next < at) && (l.b == nil || d.owned(l.b)) {
 			first, at = l, next
 		}
 	}

@@ -1,12 +1,14 @@
 package trigger
 
-// The owner of a library: who may change its code, and whose permissions its functions with the flag run-as-owner have.
+// The owner of a library: who may change its code, and whose permissions its callbacks and its functions with the flag run-as-owner have.
 //
-// Such functions get these permissions only from a user who names the code: by FUNCTION LOAD, loadmodule or TRIGGER OWNER.
-// A restore, an import and a rollback may bring code that another user wrote or owned, so they keep a grant but never make one.
+// Code gets an owner only from a user who names it: by FUNCTION LOAD, a deployment, loadmodule or TRIGGER OWNER. Or it brings its owner
+// from another server. A restore, an import and a rollback may bring code that another user wrote or owned, so they keep an owner but
+// never make one. Until then the code waits: its calls and the writes that its triggers watch fail, and its jobs stay.
 
 import (
 	"bytes"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -24,13 +26,54 @@ type Deployer struct {
 func (d *Dispatcher) FunctionOwner(library string) (string, error) {
 	switch row := d.catalog.rows[library]; {
 	case row == nil || !row.Granted:
-		return "", command.Error("ERR library '" + library + "' has no owner yet, because it was restored, imported, replicated or " +
-			"rolled back: review its code, and run TRIGGER OWNER " + library + " <user>")
+		return "", command.Error(lacksOwner(library, ""))
 	case !d.host.HasUser(row.owner):
-		return "", command.Error("ERR the owner of library '" + library + "' no longer exists: see TRIGGER OWNER")
+		return "", command.Error(lacksOwner(library, row.owner))
 	default:
 		return row.owner, nil
 	}
+}
+
+// owned reports whether the callback has an owner that exists here.
+func (d *Dispatcher) owned(b *binding) bool { return b.owner != "" && d.host.HasUser(b.owner) }
+
+// lacksOwner returns the error of code whose owner is "", or no user.
+func lacksOwner(library, owner string) string {
+	if owner != "" {
+		return "ERR the owner of library '" + library + "' no longer exists: see TRIGGER OWNER"
+	}
+	return "ERR library '" + library + "' has no owner yet, because it was restored, imported, replicated or " +
+		"rolled back: review its code, and run TRIGGER OWNER " + library + " <user>"
+}
+
+// Adopt follows Deploy. It gives a library the owner and the pauses of its row on another server. An empty row says that these are
+// unknown. The code waits for an owner if the user could not name that one with TRIGGER OWNER.
+func (d *Dispatcher) Adopt(library string, value []byte) error {
+	old, theirs := d.catalog.rows[library], libraryRow{}
+	if old == nil || len(value) == 0 {
+		return nil
+	}
+	if json.Unmarshal(value, &theirs) != nil {
+		return command.Error("ERR the owner and the pauses of library '" + library + "' are corrupt")
+	}
+	by := d.host.Deployer()
+	if err := d.mayChange(by, library); err != nil {
+		return err
+	}
+	row := *old
+	row.Owner, row.Entries = theirs.Owner, slices.Clone(old.Entries)
+	if row.Functions && !by.Admin && string(row.Owner) != by.User {
+		row.Owner = nil
+	}
+	row.Granted = row.Functions && theirs.Granted && len(row.Owner) > 0
+	for i, e := range row.Entries {
+		if at := slices.IndexFunc(theirs.Entries, func(other entryRow) bool { return other.Name == e.Name }); at >= 0 {
+			row.Entries[i].Paused = theirs.Entries[at].Paused
+		}
+	}
+	d.ks.RunAlone()
+	d.store(library, &row)
+	return nil
 }
 
 // mayChange returns an error unless the deployer may change the code that a library runs. The library has a row, or gets one.
@@ -45,7 +88,7 @@ func (d *Dispatcher) mayChange(by Deployer, library string) error {
 		}
 		return command.Error("NOPERM library '" + library + "' has " + has + ": changing it, or a library " +
 			"that it requires, needs the permission to run TRIGGER OWNER")
-	case functions && row != nil && row.owner != by.User && !by.Admin:
+	case functions && row != nil && row.owner != "" && row.owner != by.User && !by.Admin:
 		return command.Error("NOPERM library '" + library + "' has functions that run as another user: changing it, or a library " +
 			"that it requires, needs the permission to run ACL SETUSER")
 	}
@@ -59,7 +102,7 @@ func (d *Dispatcher) setOwner(c *command.Ctx) error {
 	switch {
 	case old == nil:
 		return command.Error("ERR no library of that name has triggers or jobs")
-	case !d.host.HasUser(user):
+	case user == "" || !d.host.HasUser(user):
 		return command.Error("ERR no such user")
 	}
 	if by := d.host.Deployer(); old.Functions && !by.Admin && (user != by.User || old.Granted && old.owner != by.User) {

@@ -16,7 +16,7 @@ import (
 // Status describes a registration, or the jobs and dead letters of one that was removed.
 type Status struct {
 	Name, Kind, Library, Owner string
-	State                      string // active, paused, quarantined or removed
+	State                      string // active, paused, quarantined, unowned or removed
 	DB                         int64
 	Prefix, Schedule           string
 
@@ -47,10 +47,13 @@ func (d *Dispatcher) Statuses() []*Status {
 		s := &Status{Name: b.Name, Kind: string(b.Kind), Library: b.library, Owner: b.owner, State: "active",
 			DB: int64(b.DB), Prefix: b.Prefix, Schedule: b.Schedule.Text, Calls: b.calls, Errors: b.errors,
 			Missed: b.missed, Lost: b.lost, Dropped: d.dropped[b.Name], LastError: b.lastError}
-		if b.paused {
+		switch {
+		case b.paused:
 			s.State = "paused"
-		} else if b.Call == nil {
+		case b.Call == nil:
 			s.State = "quarantined"
+		case !d.owned(b):
+			s.State = "unowned"
 		}
 		all[b.Name] = s
 	}

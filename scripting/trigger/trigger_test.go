@@ -36,7 +36,7 @@ func setUp(code fakeCode) (*Dispatcher, func(key []byte) error) {
 func deploy(d *Dispatcher) error {
 	d.ks.Begin(true)
 	defer d.ks.End()
-	return d.Deploy([]string{"lib"}, nil)
+	return d.Deploy([]string{"lib"}, []string{"lib"})
 }
 
 func oneTrigger() fakeCode {

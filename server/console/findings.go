@@ -160,7 +160,7 @@ func (f *findings) quarantine(now *reading) {
 
 // callbacks has one sentence for each kind of problem, however many registrations have it.
 func (f *findings) callbacks(now *reading, names bool) {
-	var dead, paused, lagging, quarantined []string
+	var dead, paused, lagging, quarantined, unowned []string
 	var letters int64
 	for _, t := range now.Triggers {
 		if t.DeadLetters > 0 {
@@ -171,6 +171,8 @@ func (f *findings) callbacks(now *reading, names bool) {
 			paused = append(paused, t.Name)
 		case t.State == "quarantined":
 			quarantined = append(quarantined, t.Name)
+		case t.State == "unowned":
+			unowned = append(unowned, t.Name)
 		case t.LagMillis >= jobLag:
 			lagging = append(lagging, t.Name+" by "+(time.Duration(t.LagMillis/1000)*time.Second).String())
 		case t.Lag >= consumerLag:
@@ -190,6 +192,7 @@ func (f *findings) callbacks(now *reading, names bool) {
 	}
 	add(true, "triggers", "Not running, because the library is quarantined: %s. Jobs wait, and writes to watched keys are refused.",
 		quarantined)
+	add(true, "triggers", "Not running, because the library has no owner here: %s. Review its code, and run TRIGGER OWNER.", unowned)
 	add(false, view, count(float64(letters), "dead letter")+" to retry or drop, from %s.", dead)
 	add(false, "triggers", "Paused: %s. Jobs wait, and triggers miss their events.", paused)
 	add(false, "triggers", "Behind schedule: %s.", lagging)

@@ -48,6 +48,8 @@ func (w *writer) int64(n int64) *writer {
 type Encoder struct {
 	// Patches is set while every replica has PatchCapability, and exactly the primary's bytes of the values of Lua modules.
 	Patches bool
+	// Attributes is set once an evald follows the stream. See AddAttributes.
+	Attributes bool
 	// NoProducers leaves out the state of idempotent producers, for replicas that lack the streams of Redis 8.8.
 	NoProducers bool
 
@@ -179,13 +181,13 @@ func (e *Encoder) whole(c *engine.Change) {
 		c.EachName(func(name []byte) bool { return e.put(c, name) })
 		e.expiry(c)
 	case t == engine.TypeStream && (c.Stream().HasReleased() || c.Stream().Idempotent()):
-		payload := c.Dump()
+		payload := c.Dump(e.Attributes)
 		e.restore(c, must(e.converter.Convert(payload, rdb.Valkey))) // which every Redis reads too
 		if c.Stream().Idempotent() && !e.NoProducers {
 			e.restore(c, payload) // on an older Redis this one fails without an effect
 		}
 	default:
-		e.restore(c, c.Dump())
+		e.restore(c, c.Dump(e.Attributes))
 	}
 }
 

@@ -100,8 +100,8 @@ func (s *Session) eachEntry(file *os.File, use func(rdb.Entry) error) (*rdb.File
 
 // check decodes every value, and sets the database in which the stream begins. It returns the libraries as one payload.
 func (s *Session) check(file *os.File, at *Position) (libraries []byte, err error) {
-	var sources [][]byte
-	payload := func() []byte { return new(rdb.Writer).Functions(slices.Values(sources)) }
+	var all rdb.Libraries
+	payload := func() []byte { return new(rdb.Writer).Libraries(all) }
 	// The values must load with the modules that this server will have by then. The file has its libraries before its keys.
 	codecs := sync.OnceValue(func() engine.ModuleCodecs {
 		if s.Foreign() == nil {
@@ -113,8 +113,8 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 	})
 	r, err := s.eachEntry(file, func(e rdb.Entry) error {
 		if e.Function {
-			list, err := rdb.DecodeFunctions(slices.Clone(e.Payload))
-			sources = append(sources, list...)
+			l, err := rdb.DecodeLibraries(slices.Clone(e.Payload))
+			all.Code, all.Rows = append(all.Code, l.Code...), append(all.Rows, l.Rows...)
 			return err
 		}
 		if s.isRecord(e) {
@@ -125,7 +125,11 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 		if e.DB >= s.set.Databases {
 			return fmt.Errorf("key %.80q is in database %d, but the parameter databases is %d", e.Key, e.DB, s.set.Databases)
 		}
-		if _, err := codecs().ForPrimary(e.Payload).Load(e.Payload); err != nil {
+		v, err := codecs().ForPrimary(e.Payload).Load(e.Payload)
+		if err == nil && s.set.CheckLayout != nil {
+			err = s.set.CheckLayout(&v)
+		}
+		if err != nil {
 			return fmt.Errorf("key %.80q of database %d: %w", e.Key, e.DB, err)
 		}
 		return nil

@@ -49,7 +49,7 @@ type Batch struct {
 	args     reply.Commands
 	commands [][][]byte
 
-	records bool // the stream's records are kept
+	records bool // the primary is an evald
 }
 
 // batchBytes is the size from which a batch takes no further unit. It bounds how long readers wait for the loop.
@@ -70,7 +70,6 @@ func (b *Batch) readUnit(r *bufio.Reader) error {
 			return err
 		}
 		size += n
-		_, _, record := Record(args)
 		switch multi, exec := is(args[0], "multi"), is(args[0], "exec"); {
 		case multi && open:
 			return errors.New("nested MULTI")
@@ -78,13 +77,18 @@ func (b *Batch) readUnit(r *bufio.Reader) error {
 			return errors.New("EXEC without MULTI")
 		case multi || exec:
 			open = multi
-		case record && b.records, !is(args[0], "ping") && !is(args[0], "replconf"): // GETACK needs no action: every offset is acknowledged
+		case b.records:
+			b.addFromEvald(first, args)
+		case !isControl(args):
 			b.commands = append(b.commands, args)
 		}
 	}
 	b.Units = append(b.Units, Unit{b.commands[first:], size})
 	return nil
 }
+
+// isControl reports whether a command changes nothing. GETACK needs no action: every offset is acknowledged.
+func isControl(args [][]byte) bool { return is(args[0], "ping") || is(args[0], "replconf") }
 
 func is(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))

@@ -39,6 +39,8 @@ type Settings struct {
 
 	// CodecsWith returns the codecs of a server that has only the libraries of a FUNCTION DUMP payload.
 	CodecsWith func(libraries []byte) (engine.ModuleCodecs, error)
+	// CheckLayout, if set, refuses a value of a full sync that this server would misread.
+	CheckLayout func(*rdb.Value) error
 }
 
 // Stats count over all sessions of a server.
@@ -56,19 +58,20 @@ type Session struct {
 	// Batches must be applied in order. The last one has the step End.
 	Batches chan *Batch
 
-	set      Settings
-	stats    *Stats
-	ctx      context.Context
-	cancel   func()
-	conn     net.Conn
-	pool     sync.Pool
-	phase    atomic.Value
-	asked    atomic.Bool
-	records  bool
-	dialect  rdb.Dialect
-	durable  atomic.Int64
-	synced   atomic.Int64
-	advanced chan struct{}
+	set        Settings
+	stats      *Stats
+	ctx        context.Context
+	cancel     func()
+	conn       net.Conn
+	pool       sync.Pool
+	phase      atomic.Value
+	asked      atomic.Bool
+	records    bool
+	attributes bool
+	dialect    rdb.Dialect
+	durable    atomic.Int64
+	synced     atomic.Int64
+	advanced   chan struct{}
 }
 
 // transient is an error that another connection may not have.
@@ -212,8 +215,9 @@ func (s *Session) introduce(r *bufio.Reader) error {
 		{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "evald", "capa", PatchCapability},
 		{"REPLCONF", "version", "9.0.0"}, // or Valkey cannot send expiring fields; Redis refuses the option
 		{"REPLCONF", RecordsOption, "1"},
+		{"REPLCONF", AttributesOption, "1"},
 	} {
-		if args[2] == "" {
+		if args[2] == "" || args[1] == AttributesOption && !s.records {
 			continue
 		}
 		line, err := s.ask(r, args...)
@@ -223,10 +227,14 @@ func (s *Session) introduce(r *bufio.Reader) error {
 		if i == 0 && line != "+OK" { // it would refuse the acknowledgements too
 			return fmt.Errorf("the primary refused REPLCONF: %.200q", line)
 		}
-		if args[1] == "version" && line == "+OK" {
+		switch accepted := line == "+OK"; {
+		case args[1] == "version" && accepted:
 			s.dialect = rdb.Valkey
+		case args[1] == RecordsOption:
+			s.records = accepted
+		case args[1] == AttributesOption:
+			s.attributes = accepted
 		}
-		s.records = args[1] == RecordsOption && line == "+OK"
 	}
 	return nil
 }

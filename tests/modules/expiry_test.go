@@ -126,6 +126,6 @@ func TestNoExpiryWithoutAKey(t *testing.T) {
 	_, c := serveExpiring(t)
 	c.Want("m", "FUNCTION LOAD REPLACE", strings.Replace(expiryModule, "write('i', v.n)", "write('i', 7)", 1))
 	c.Want("[2 0]", "M.AT k")
-	c.Want("ERR...", "RESTORE copy 0", c.Try("DUMP k"))
+	c.Want("ERR...", "RESTORE copy 0", c.Try("DUMP k"), "NOATTRIBUTES")
 	c.Want("0", "EXISTS copy")
 }

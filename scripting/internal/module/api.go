@@ -67,7 +67,7 @@ type Run struct {
 
 // API is the module API of one Lua state.
 type API struct {
-	Layouts      Layouts
+	Layouts      *Layouts
 	BundledTypes map[string]bool
 	// Yield, if set, reports work of an RDB callback that does not count against its budget. It may raise an error.
 	Yield   func(bytes int)
@@ -93,7 +93,8 @@ type API struct {
 
 // New returns the API for a state.
 func New(host Host, run Run, state *lua.State, ks *engine.Keyspace, env *command.Env) *API {
-	return &API{Layouts: Layouts{}, BundledTypes: map[string]bool{}, host: host, run: run, state: state, ks: ks, env: env}
+	return &API{Layouts: &Layouts{rows: map[string]layouts{}}, BundledTypes: map[string]bool{},
+		host: host, run: run, state: state, ks: ks, env: env}
 }
 
 // stamp changes whenever something other than a frame's handles may have changed or moved a key.

@@ -13,36 +13,74 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/namedrow"
+	"github.com/evald/evald/engine/rdb"
 )
 
 // layouts has the declared fields of one type, such as "count" and "label:string", by version. It is replaced, never modified.
 type layouts map[int][]string
 
-// Layouts is the engine.RowSource of layouts, by the type's name. Those of a table are under "type.table". A row's value is JSON.
-type Layouts map[string]layouts
+// Layouts is the engine.RowSource of layouts. A row's value is JSON.
+type Layouts struct {
+	rows map[string]layouts // by the type's name. Those of a table are under "type.table"
+
+	// See layout_moved.go.
+	types    map[string]*Type
+	fixed    map[string]bool
+	versions map[rdb.TypeVersion]versionLayout // derived from rows and types
+	encoded  rdb.Layouts                       // the same; nil: both are out of date
+}
 
 // Row returns the row of a type.
-func (s Layouts) Row(name []byte) ([]byte, bool) {
-	known := s[string(name[1:])]
+func (s *Layouts) Row(name []byte) ([]byte, bool) {
+	known := s.rows[string(name[1:])]
 	value, _ := json.Marshal(known) // cannot fail for this type
 	return value, len(known) > 0
 }
 
+func (s *Layouts) set(name string, known layouts) {
+	s.rows[name], s.encoded = known, nil
+	if len(known) == 0 {
+		delete(s.rows, name)
+	}
+}
+
 // LoadRow decodes a stored row.
-func (s Layouts) LoadRow(name, value []byte) error {
+func (s *Layouts) LoadRow(name, value []byte) error {
 	var known layouts
 	if err := json.Unmarshal(value, &known); err != nil {
 		return fmt.Errorf("the layouts of type %s: %w", name[1:], err)
 	}
-	s[string(name[1:])] = known
+	s.set(string(name[1:]), known)
 	return nil
 }
 
 // SetRow skips a row that it cannot decode, so this node runs without the layouts in that row.
-func (s Layouts) SetRow(name, value []byte) { _ = s.LoadRow(name, value) }
+func (s *Layouts) SetRow(name, value []byte) { _ = s.LoadRow(name, value) }
 
 // DropRow forgets a type.
-func (s Layouts) DropRow(name []byte) { delete(s, string(name[1:])) }
+func (s *Layouts) DropRow(name []byte) { s.set(string(name[1:]), nil) }
+
+// stored returns the layouts that values can have under a name in Layouts, while these declarations are loaded. A version that omits a
+// table keeps the rows that an earlier one has written.
+func (s *Layouts) stored(name string, declared map[string]declaration) layouts {
+	known := layouts{}
+	maps.Copy(known, s.rows[name])
+	if d, ok := declared[name]; ok && (known[d.Version] == nil || !hasPrefix(known[d.Version], d.layout)) {
+		known[d.Version] = d.layout
+	}
+	typeName, _, isTable := strings.Cut(name, ".")
+	if !isTable {
+		return known
+	}
+	var earlier []string
+	for _, version := range slices.Sorted(maps.Keys(s.stored(typeName, declared))) {
+		if known[version] == nil && earlier != nil {
+			known[version] = earlier
+		}
+		earlier = known[version]
+	}
+	return known
+}
 
 func (t *Type) layout() []string {
 	list := make([]string, len(t.fields))
@@ -100,13 +138,9 @@ func (hs *API) CheckLayouts(edits []Edit) error {
 	old, declared := declarations(before), declarations(after)
 	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(declared))
 	slices.Sort(names)
-	names, next := slices.Compact(names), Layouts{}
+	names, next := slices.Compact(names), map[string]layouts{}
 	for _, name := range names {
-		known := layouts{}
-		maps.Copy(known, hs.Layouts[name])
-		if d, ok := old[name]; ok && (known[d.Version] == nil || !hasPrefix(known[d.Version], d.layout)) {
-			known[d.Version] = d.layout
-		}
+		known := hs.Layouts.stored(name, old)
 		if d, ok := declared[name]; ok {
 			if err := hs.checkDeclaration(d, before[d.Name], known); err != nil && !hs.ks.Replaying { // else a primary has accepted it
 				return err
@@ -220,12 +254,12 @@ func (hs *API) checkLayout(t, old *Type, known layouts) error {
 
 // keepLayouts stores the layouts of a type as part of the running unit.
 func (hs *API) keepLayouts(name string, known layouts) {
-	old := hs.Layouts[name]
+	old := hs.Layouts.rows[name]
 	if maps.EqualFunc(old, known, slices.Equal) {
 		return
 	}
-	hs.ks.TouchRow(append([]byte{namedrow.Layout}, name...), func() { hs.Layouts[name] = old })
-	hs.Layouts[name] = known
+	hs.ks.TouchRow(append([]byte{namedrow.Layout}, name...), func() { hs.Layouts.set(name, old) })
+	hs.Layouts.set(name, known)
 }
 
 func (hs *API) warnOfNewerValues(t *Type, newest int) {

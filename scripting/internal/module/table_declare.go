@@ -25,6 +25,10 @@ type tableType struct {
 
 const maxTables = 64
 
+func tableID(name string) engine.MapID {
+	return engine.FirstTable + engine.MapID(crc32.ChecksumIEEE([]byte(name)))
+}
+
 // columnTypes has the names of the types.
 func columnTypes() []string {
 	return []string{table.String: "string", table.Number: "number", table.Integer: "integer", table.Int64: "int64", table.Numbers: "numbers"}
@@ -70,7 +74,7 @@ func (hs *API) declareTables(t *Type, d luaarg.Declaration) {
 }
 
 func (hs *API) declareTable(name string, d luaarg.Declaration) *tableType {
-	t := &tableType{name: name, id: engine.FirstTable + engine.MapID(crc32.ChecksumIEEE([]byte(name)))}
+	t := &tableType{name: name, id: tableID(name)}
 	var types []table.Type
 	for _, column := range stringList(d, d.Table.GetStr("columns"), table.MaxColumns, "columns must be a list of 1 to 64 strings") {
 		name, typeName, _ := strings.Cut(column, ":")

@@ -138,6 +138,9 @@ func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
 	case !h.m.Exists():
 		return c.Return1(lua.Nil)
 	}
+	if len(t.tables) > 0 && h.m.Version() <= t.Version {
+		hs.requireRows(c, h)
+	}
 	if h.m.Version() != t.Version {
 		hs.upgrade(c, h)
 	}

@@ -24,8 +24,11 @@ const wrapped = (name, title, cell) => ({...column(name, title, cell), class: 'v
 /** As on the Overview page. @param {Row} r */
 const lagging = r => r.lag_ms >= 10_000 || r.lag >= 10_000;
 
+/** @param {Row} r @returns {boolean} whether the registration cannot run until an operator acts */
+const stuck = r => r.state === 'quarantined' || r.state === 'unowned';
+
 /** @param {Row} r @returns {string} how serious the registration's state is, as a class */
-const health = r => r.state === 'quarantined' || r.dead_letters ? 'bad' : r.state !== 'active' || lagging(r) ? 'warn' : '';
+const health = r => stuck(r) || r.dead_letters ? 'bad' : r.state !== 'active' || lagging(r) ? 'warn' : '';
 
 /** @param {number} n */
 const entries = n => n === 1 ? '1 entry' : `${number(n)} entries`;
@@ -37,7 +40,7 @@ const marked = (level, content) => h('span', {class: level && `tag ${level}`}, c
 function nextRun(r, now) {
   if (!r.next_due) return '–';
   const wait = Math.ceil((r.next_due - now) / 1000), at = new Date(r.next_due);
-  const when = r.state === 'paused' || r.state === 'quarantined' ? 'on hold' : wait > 0 ? `in ${seconds(wait)}` : 'due';
+  const when = r.state === 'paused' || stuck(r) ? 'on hold' : wait > 0 ? `in ${seconds(wait)}` : 'due';
   return [when, h('small', {class: 'below', title: at.toISOString()},
     at.toLocaleString(undefined, {month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit', timeZoneName: 'short'}))];
 }
@@ -47,7 +50,7 @@ function registrations(action, now) {
   return [
     column('name', 'Name', r => r.library ? h('a', {href: link('functions', r.name)}, r.name) : r.name),
     column('state', 'State', r => [
-      h('span', {class: `tag ${r.state === 'active' ? '' : r.state === 'quarantined' ? 'bad' : 'warn'}`}, r.state), ' ',
+      h('span', {class: `tag ${r.state === 'active' ? '' : stuck(r) ? 'bad' : 'warn'}`}, r.state), ' ',
       r.library && (r.state === 'paused' ? action('Resume', 'RESUME', r.name) : action('Pause', 'PAUSE', r.name))]),
     column('kind', 'Kind', r => [r.kind, ' ', h('code', {}, show(r.prefix || r.schedule))]),
     column('library', 'Library', r => r.library && h('a', {href: link('library', r.library)}, r.library)),

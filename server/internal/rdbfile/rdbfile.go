@@ -2,6 +2,7 @@
 package rdbfile
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -45,30 +46,42 @@ const pollEvery = 1024
 // Load reads a file into ks, an empty keyspace without a store. It calls poll
 // between units so that the caller can answer clients. After an error ks is incomplete and must not be served.
 // It returns how many keys it has left out because they had expired.
-func Load(file *rdb.FileReader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) (expired int, _ error) {
+func Load(file *rdb.FileReader, ks *engine.Keyspace, addLibraries func(sources []string, rows []rdb.Row) error,
+	poll func() error) (expired int, _ error) {
 	var libraries []string
+	var rows []rdb.Row
+	described := true // every key has had its attributes
 	for n := 1; ; n++ {
 		e, err := file.Next()
-		if len(libraries) > 0 && (err == io.EOF || err == nil && !e.Function) { // keys may need their RDB callbacks
-			if err := addLibraries(libraries); err != nil {
+		if len(libraries)+len(rows) > 0 && (err == io.EOF || err == nil && !e.Function) { // keys may need their RDB callbacks
+			if err := addLibraries(libraries, rows); err != nil {
 				return expired, err
 			}
-			libraries = nil
+			libraries, rows = nil, nil
 		}
 		switch {
 		case err == io.EOF:
+			if described {
+				ks.SkipRecognition()
+			}
 			return expired, nil
 		case err != nil:
 			return expired, err
 		case e.Function:
-			sources, err := rdb.DecodeFunctions(e.Payload)
+			l, err := rdb.DecodeLibraries(bytes.Clone(e.Payload))
 			if err != nil {
 				return expired, err
 			}
-			for _, source := range sources {
+			for _, source := range l.Code {
 				libraries = append(libraries, string(source))
 			}
+			rows = append(rows, l.Rows...)
+		case e.Record:
+			if err := restoreRecord(ks, e); err != nil {
+				return expired, err
+			}
 		case e.ExpireAt == 0 || e.ExpireAt >= ks.Now():
+			described = described && rdb.AttributesOf(e.Payload) != nil
 			if err := restore(ks, e); err != nil {
 				return expired, fmt.Errorf("key %.80q: %w", e.Key, err)
 			}
@@ -88,6 +101,9 @@ func restore(ks *engine.Keyspace, e rdb.Entry) error {
 		return fmt.Errorf("it is in database %d, but the parameter databases is %d", e.DB, ks.Databases())
 	}
 	v, err := ks.Codecs.Load(e.Payload)
+	if err == nil {
+		err = ks.CheckLayout(&v)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,7 +117,22 @@ func restore(ks *engine.Keyspace, e rdb.Entry) error {
 		db.SetExpire(e.Key, e.ExpireAt)
 	}
 	db.SetAccess(e.Key, e.Idle, e.Freq)
+	if v.Attributes != nil { // otherwise the pass over all keys recognizes it
+		db.TakeAttributes(e.Key, &v)
+	}
 	ks.End()
 	ks.Committed(ks.EncodeTurn(nil))
 	return nil
+}
+
+func restoreRecord(ks *engine.Keyspace, e rdb.Entry) error {
+	body, _ := rdb.DecodeString(e.Payload)
+	if len(body.String) == 0 {
+		return fmt.Errorf("the job or dead letter %.80q is corrupt", e.Key)
+	}
+	ks.Begin(false)
+	err := ks.SetRecord(e.Key, body.String)
+	ks.End()
+	ks.Committed(ks.EncodeTurn(nil))
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/engine/rdb"
@@ -35,6 +36,7 @@ type downstream struct {
 	marks        redisrepl.Watermark
 	recordsFrom  int64 // offset after which the stream has the hidden records; noRecords until a replica asks for them
 	patchesUntil int64 // offset up to which the stream may have patches, once encoder.Patches has ended
+	followers    followers
 	behind       bool  // a replica could take more than it was given
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
@@ -71,6 +73,7 @@ type Replica struct {
 	rdbOnly, librariesOnly bool
 	patches                bool // it has redisrepl.PatchCapability
 	records                bool // it wants jobs, dead letters and call ids
+	attributes             bool // it has redisrepl.AttributesOption
 
 	empty       chan error // gets the answer of askIfEmpty; nil: its full sync may begin
 	snapshot    *snapshot
@@ -124,6 +127,9 @@ func (r *Replicator) replconf(x *command.Ctx) error {
 		case redisrepl.RecordsOption:
 			valid = value == "1"
 			p.records = valid
+		case redisrepl.AttributesOption:
+			valid = value == "1"
+			p.attributes = valid
 		case redisrepl.OverwriteOption:
 			r.down.overwrite = value
 		case "rdb-only":
@@ -185,7 +191,7 @@ func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
 
 // suits reports whether the stream has the form that a replica needs, from offset next on.
 func (d *downstream) suits(p *Replica, next int64) bool {
-	return (!p.records || next > d.recordsFrom) && (p.patches || !d.encoder.Patches && next > d.patchesUntil)
+	return (!p.records || next > d.recordsFrom) && (p.patches || !d.encoder.Patches && next > d.patchesUntil) && d.followers.mayResume(p)
 }
 
 // join prepares the stream for a replica that begins a full sync. All replicas share the stream, so the first one that takes
@@ -230,14 +236,15 @@ func (d *downstream) resume(x *command.Ctx, offset int64) {
 func (d *downstream) start(offset int64) {
 	d.backlog, d.marks = &redisrepl.Backlog{ID: d.newStreamID(), Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
 	d.feed, d.encoder, d.pinged = d.KS.NewFeed(), redisrepl.NewEncoder(), d.Clock.Uptime
-	d.recordsFrom, d.patchesUntil = noRecords, 0
+	d.recordsFrom, d.patchesUntil, d.followers = noRecords, 0, followers{}
 	d.CollectMessages(true)
 }
 
 // carryRecords is called for a replica that begins at the end of the stream.
 func (d *downstream) carryRecords(p *Replica) {
+	d.followers.add(p)
 	if p.records {
-		d.recordsFrom = min(d.recordsFrom, d.backlog.End)
+		d.recordsFrom, d.encoder.Attributes = min(d.recordsFrom, d.backlog.End), true
 	}
 }
 
@@ -282,7 +289,7 @@ func (d *downstream) capture() {
 	d.wholeKeys += d.encoder.Begin(d.feed)
 	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
-		all := d.Libraries()
+		all := d.Libraries(attribute.Redis)
 		sets := [][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey)}
 		if d.recordsFrom != noRecords { // otherwise no evald has this stream, or can resume it here
 			sets = append(sets, all)
@@ -293,6 +300,7 @@ func (d *downstream) capture() {
 	}
 	if d.recordsFrom != noRecords {
 		d.encoder.AddRecords(d.feed)
+		d.encoder.AddAttributes(d.feed, d.KS.Rows)
 	}
 	if d.Mark() > 0 {
 		d.EachMessage(func(kind string, channel, payload []byte) { d.encoder.Add(kind, channel, payload) })

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/scripting/trigger"
@@ -35,6 +36,8 @@ type Host struct {
 	RedisVersion string // for the header of RDB files
 	// CodecsWith returns the codecs of a server that has only the libraries of a FUNCTION DUMP payload. Any goroutine may call it.
 	CodecsWith func(libraries []byte) (engine.ModuleCodecs, error)
+	// LayoutsWith is the same for the layouts of its types.
+	LayoutsWith func(libraries []byte) (engine.ModuleLayouts, error)
 
 	Loop
 	Store
@@ -52,8 +55,10 @@ type Loop interface {
 	PauseWrites() (resume func())
 	// UsedMemory returns the bytes that maxmemory limits.
 	UsedMemory() int64
-	// Libraries returns the payload of FUNCTION DUMP.
-	Libraries() []byte
+	// Libraries returns a payload like that of FUNCTION DUMP, with the attributes that the medium holds.
+	Libraries(attribute.Medium) []byte
+	// ModuleFiles returns such a payload with the libraries of loadmodule lines, or nil.
+	ModuleFiles() []byte
 }
 
 // Store makes data durable. A turn is the commit batch of one iteration of the loop.

@@ -156,7 +156,8 @@ func (u *upstream) info(b *strings.Builder) {
 	info.Fields(b, "link_state", u.state(), "link_down", info.Flag(u.KS.Linked() && u.Leads() && !u.streaming),
 		"link_stopped", info.Flag(u.stopped), "link_offset", u.offset(), "link_last_io_seconds_ago", u.silence(),
 		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs,
-		"link_carries_jobs", info.Flag(u.streaming && u.session.Records()))
+		"link_carries_jobs", info.Flag(u.streaming && u.session.Records()),
+		"link_carries_attributes", info.Flag(u.streaming && u.session.Attributes()))
 	if u.KS.Linked() || reason != "" {
 		info.Fields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
 			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(),

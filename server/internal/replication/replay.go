@@ -8,7 +8,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
-	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/server/redisrepl"
 )
 
@@ -23,7 +22,7 @@ type replayer struct {
 }
 
 // units applies units within the running one, and advances link. It rolls back the first that fails, and stops there.
-func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb.Dialect) error {
+func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, from *redisrepl.Session) error {
 	if len(units) == 0 {
 		return nil
 	}
@@ -45,7 +44,7 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb
 		env.MaxUnit, env.MaxBulk, r.KS.Replaying, r.KS.ReplayedFrom = maxUnit, maxBulk, false, nil
 	}(env.MaxUnit, env.MaxBulk)
 	env.MaxUnit, env.MaxBulk, env.Mark = 0, max(env.MaxBulk, math.MaxInt32), 0
-	r.KS.Replaying, r.KS.ReplayedFrom, r.KS.NoTouch = true, foreign, false
+	r.KS.Replaying, r.KS.ReplayedFrom, r.KS.NoTouch = true, from.Foreign(), false
 	for _, unit := range units {
 		save, mark, touches := r.KS.Savepoint(), r.Mark(), r.KS.UnitTouches()
 		for _, args := range unit.Commands {
@@ -55,14 +54,16 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link, foreign *rdb
 				return fmt.Errorf("%.40q failed: %w", args[:min(2, len(args))], err)
 			}
 		}
-		r.KS.Touched(touches, r.recognize)
+		if !from.Attributes() {
+			r.KS.Touched(touches, r.recognize)
+		}
 		r.KS.Release(save)
 		link.Offset, link.DB = link.Offset+unit.Bytes, r.conn.DB().Index()
 	}
 	return nil
 }
 
-// recognize protects a key of a bundled function. The stream has only the effects of functions, and not their calls of redis.protect.
+// recognize protects a key of a bundled function. A stream without attributes does not say which keys those are.
 func (r *replayer) recognize(db int, key []byte) { r.KS.DB(db).Recognize(key) }
 
 // patchSpec names the key of a patch. It is in no command table.
@@ -74,6 +75,10 @@ func (r *replayer) call(args [][]byte, full bool) error {
 			return command.ErrOOM
 		}
 		return r.KS.SetRecord(name, body)
+	}
+	if key, protected, ok := redisrepl.Protection(args); ok {
+		r.conn.DB().SetProtection(key, protected)
+		return nil
 	}
 	if key, patch, ok := redisrepl.Patch(args); ok {
 		if full {

@@ -93,11 +93,9 @@ func (d *downstream) stepSnapshot() {
 
 // write starts to write the file. Later units do not reach it.
 func (d *downstream) write(p *Replica) {
-	if !p.rdbOnly && d.encoder.Patches {
-		defer func(all engine.ModuleCodecs) { d.KS.Codecs = all }(d.KS.Codecs)
-		d.KS.Codecs = d.KS.Codecs.Native()
-	}
-	snap, libraries, databases, codecs := p.snapshot, d.Libraries(), d.KS.Databases(), d.KS.Codecs
+	defer func(all engine.ModuleCodecs) { d.KS.Codecs = all }(d.KS.Codecs)
+	d.KS.Codecs = d.codecs(p)
+	snap, libraries, databases, codecs := p.snapshot, d.Libraries(p.medium()), d.KS.Databases(), d.KS.Codecs
 	if !p.evald {
 		libraries = d.portable(libraries, p.dialect)
 	}
@@ -106,7 +104,7 @@ func (d *downstream) write(p *Replica) {
 		dst = files.Pace(snap.file)
 	}
 	file := rdb.NewFileWriterFor(dst, p.dialect)
-	file.Records = p.records && !p.rdbOnly
+	file.Medium, file.Layouts = p.medium(), d.KS.Layouts.Known()
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
 		file.Lacks = append(strings.Fields(d.Config.Replication.ReplicaLacks), "evald")
 	}

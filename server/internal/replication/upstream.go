@@ -159,7 +159,7 @@ func (u *upstream) connect(failover bool) {
 	set := redisrepl.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
 		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.Config.Dir,
 		Databases: u.KS.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
-		Codecs: u.KS.Codecs, CodecsWith: u.CodecsWith, Failover: failover, Wake: u.Wake, TLS: u.dialer()}
+		Codecs: u.KS.Codecs, CodecsWith: u.CodecsWith, CheckLayout: u.layoutCheck(), Failover: failover, Wake: u.Wake, TLS: u.dialer()}
 	u.session, u.marks = redisrepl.Connect(set, &u.stats), redisrepl.Watermark{}
 }
 
@@ -194,7 +194,7 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		if b.Step == redisrepl.BeginLoad {
 			link.DB = 0
 		}
-		err = u.replay.units(b.Units, &link, u.session.Foreign())
+		err = u.replay.units(b.Units, &link, u.session)
 		switch at := b.Position; {
 		case b.Step == redisrepl.BeginLoad && err != nil:
 			return
