@@ -194,8 +194,12 @@ func (x *exporter) entry(w RDBWriter, e RDBEntry) error {
 		x.arrays++
 		return nil
 	}
+	payload, err := x.forAnyVersion(e)
+	if payload == nil {
+		return err
+	}
 	x.keys++
-	if err := w.Key(e.Key, e.ExpireAt, e.Payload); err != nil {
+	if err := w.Key(e.Key, e.ExpireAt, payload); err != nil {
 		return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
 	}
 	return nil

@@ -19,6 +19,7 @@ type prober struct {
 	describe func(payload []byte) string // may be nil
 	conn     *respclient.Client
 	seen     map[valueEncoding]*probeResults
+	info     map[string]string // see checkBackLengths
 }
 
 // valueEncoding is what decides whether a server knows how to load a payload.
@@ -61,6 +62,9 @@ func (unsupportedByTarget) Is(target error) bool { return target == errors.ErrUn
 // check returns an error if the target cannot load a value, or cannot be asked. The first value of an encoding stands for all if it
 // is accepted. If the target refuses only some values of an encoding, each is probed.
 func (p *prober) check(e RDBEntry) error {
+	if err := p.checkBackLengths(e); err != nil {
+		return err
+	}
 	encoding := encodingOf(e.Payload)
 	if encoding == (valueEncoding{version: [2]byte{6}}) { // every server loads the oldest form of a string
 		return nil

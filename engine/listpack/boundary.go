@@ -40,3 +40,39 @@ func Normalize(lp []byte) []byte {
 	binary.LittleEndian.PutUint32(out, uint32(len(out)))
 	return out
 }
+
+// BackLengths is a set of the two encodings.
+type BackLengths uint8
+
+// The encodings.
+const (
+	Padded BackLengths = 1 << iota // of Redis 7 and this package
+	Short                          // of Redis 8.8 and Valkey 9.1
+)
+
+// MayHaveBoundary reports whether a listpack of size bytes has room for an element that is not Portable.
+func MayHaveBoundary(size uint64) bool { return size > smallestBoundary }
+
+// BackLengthsIn returns the encodings of the elements that are not Portable. It takes foreign bytes, and stops where they are corrupt.
+func BackLengthsIn(lp []byte) (found BackLengths) {
+	if !MayHaveBoundary(uint64(len(lp))) {
+		return 0
+	}
+	for p, end := headerSize, len(lp)-1; p < end; {
+		n, ok := checkedSize(lp[p:end])
+		if !ok {
+			break
+		}
+		p += n
+		switch {
+		case !boundary(n):
+		case lp[p] == 127:
+			found |= Short
+			p--
+		default:
+			found |= Padded
+		}
+		p += backlenSize(n)
+	}
+	return found
+}

@@ -155,6 +155,9 @@ func (w *Writer) ZSetListpack(members iter.Seq2[[]byte, float64]) []byte {
 		w.text = AppendScore(w.text[:0], score)
 		w.lp = listpack.Append(w.lp, w.text)
 	}
+	if listpack.BackLengthsIn(w.lp) != 0 { // servers accept the members in any order
+		return w.ZSet(countPairs(members), members)
+	}
 	w.begin(typeZSetListpack)
 	w.string(w.lp)
 	return w.finish()
@@ -188,6 +191,9 @@ func (w *Writer) HashListpack(fields iter.Seq2[[]byte, []byte]) []byte {
 	for name, value := range fields {
 		w.lp = listpack.Append(w.lp, name)
 		w.lp = listpack.Append(w.lp, value)
+	}
+	if listpack.BackLengthsIn(w.lp) != 0 {
+		return w.Hash(countPairs(fields), fields)
 	}
 	w.begin(typeHashListpack)
 	w.string(w.lp)

@@ -1,8 +1,9 @@
 package stream
 
-// This file passes nodes in and out unchanged, for DUMP and RESTORE.
+// This file passes nodes in and out, for DUMP and RESTORE.
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/evald/evald/engine/listpack"
@@ -14,10 +15,30 @@ var ErrBadNode = errors.New("stream: bad node")
 // EachNode calls f for every node, in order, until f returns false. The IDs in the listpack lp count from first.
 func (s *Stream) EachNode(f func(first ID, lp []byte) bool) {
 	for i := range s.nodes {
-		if !f(s.nodes[i].first, s.nodes[i].lp) {
+		n := s.nodes[i]
+		if listpack.BackLengthsIn(n.lp) != 0 {
+			n = n.repacked()
+		}
+		if !f(n.first, n.lp) {
 			return
 		}
 	}
+}
+
+// repacked returns the node with only its live entries. An element that some servers misread must not outlast its entry.
+func (n node) repacked() node {
+	from, to := Stream{nodes: []node{n}, length: n.live()}, New()
+	for it := from.Range(ID{}, MaxID, false); it.Next(); {
+		var pairs [][]byte
+		for it.NextPair() {
+			pairs = append(pairs, bytes.Clone(it.Name()), bytes.Clone(it.Value()))
+		}
+		to.Append(it.ID(), pairs, Limits{})
+	}
+	if len(to.nodes) != 1 { // with other master fields it has outgrown the size of a node
+		return n
+	}
+	return to.nodes[0]
 }
 
 // AddNode appends a node of foreign bytes, which it keeps. It leaves out a node that has only tombstones.
