@@ -120,6 +120,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if err := k.prepare(ctx, src, !state.Functions, !resumed && !o.SinglePass); err != nil {
 		return nothingWritten(ctx, err)
 	}
+	src.warnOfModuleData(o.Err)
 	if t, err = o.connectTarget(ctx, src, resumed); err != nil {
 		return nothingWritten(ctx, err)
 	}
@@ -150,6 +151,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 			return err
 		}
 	}
+	src.warnOfModuleData(o.Err) // without a first pass
 	if !k.sendsJobs() {
 		warnOfIdleConsumers(o.Err, t.c)
 	}

@@ -27,6 +27,8 @@ type dataset struct {
 	unchanged func() error // fails if stamp is out of date
 	partial   bool         // shards that are down are left out,
 	missing   slots.Set    // and these are their slots
+
+	moduleData moduleData
 }
 
 // openDataset connects to e or, if e is a node of a cluster, to all nodes that own slots. partial leaves out evald's shards that are down.

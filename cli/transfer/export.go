@@ -50,11 +50,13 @@ func (o Export) Run(ctx context.Context, from Server, path string) error {
 			x.medium = attribute.Redis
 		}
 		nameLost(o.Err, held, x.medium, from.DB == AllDatabases)
+		src.warnOfModuleData(o.Err)
 		return x.write(ctx, newWriter(f), from.DB)
 	})
 	if err != nil {
 		return err
 	}
+	src.warnOfModuleData(o.Err)
 	if x.moduleKey != nil && o.For != "" {
 		fmt.Fprintf(o.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}
@@ -171,6 +173,7 @@ func (x *exporter) write(ctx context.Context, w RDBWriter, only int) error {
 	if err != nil {
 		return err
 	}
+	x.src.noteSkipped(w)
 	x.version, err = w.Close()
 	return err
 }

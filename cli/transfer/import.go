@@ -44,7 +44,7 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 	for n := 0; ctx.Err() == nil; n++ {
 		e, err := r.Next()
 		if err == io.EOF {
-			f.warnings = warningsOf(r)
+			f.warnings = skippedBy(r).Warnings()
 			return nil
 		}
 		if err != nil {

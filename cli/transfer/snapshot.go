@@ -179,6 +179,7 @@ func (s *source) readSnapshot(format RDBFormat, visit func(RDBEntry) error) erro
 	for r := format.Read(io.NewSectionReader(s.snapshot, 0, math.MaxInt64)); ; {
 		e, err := r.Next()
 		if err == io.EOF {
+			s.skipped = skippedBy(r)
 			return nil
 		} else if err != nil {
 			return s.wrap(fmt.Errorf("read the snapshot: %w", err))

@@ -43,8 +43,9 @@ type source struct {
 	now       int64 // Unix ms; 0 if it does not tell
 	position  redisrepl.Position
 
-	owned    *slots.Set // of a node of a Redis Cluster
-	snapshot *os.File   // nil: it is read by SCAN
+	owned    *slots.Set  // of a node of a Redis Cluster
+	snapshot *os.File    // nil: it is read by SCAN
+	skipped  rdb.Skipped // of the snapshot, once that has been read to its end
 }
 
 // database is one database in INFO keyspace.

@@ -15,17 +15,13 @@ import (
 
 // warnOfIndexes names a server's indexes. One without search refuses the command.
 func warnOfIndexes(w io.Writer, src *dataset) {
-	if list, err := src.shards[0].c.Do("FT._LIST"); err == nil && len(list.Array()) > 0 {
+	list, err := src.shards[0].c.Do("FT._LIST")
+	if err == nil { // a snapshot has the module's data even without an index
+		src.moduleData.named = src.moduleData.named.Add(rdb.IndexType)
+	}
+	if len(list.Array()) > 0 {
 		fmt.Fprintf(w, "warning: %s: %q\n", rdb.Skipped{rdb.IndexType}.Warnings()[0], list.Array())
 	}
-}
-
-// warningsOf names what was left out of a file that has been read to its end.
-func warningsOf(r RDBReader) []string {
-	if file, ok := r.(interface{ Skipped() rdb.Skipped }); ok {
-		return file.Skipped().Warnings()
-	}
-	return nil
 }
 
 // muteTriggers keeps imported keys from firing triggers: the imported data has their effects already.

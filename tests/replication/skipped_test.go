@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/redistest"
 )
 
 // evald has no place for what a C module saves outside keys, so every reader of an RDB file must say that it is left out.
@@ -34,4 +35,35 @@ func TestSkippedModuleDataIsNamed(t *testing.T) {
 	own.AwaitLog(t, warning)
 
 	proctest.StartNode(t, evald(t), "--dir", dir).AwaitLog(t, warning)
+}
+
+func TestSkippedDataOfARunningSourceIsNamed(t *testing.T) {
+	const bySnapshot, byScan = "module of type trailtype saves outside keys", `if the module "trails" saves data outside keys`
+	for name, when := range map[string]string{"before the keys": "1", "after the keys": "2"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old, own := startOriginal(t, redistest.Redis88, when), startEvald(t, "--in-memory")
+			old.Do("SET k v")
+			file := t.TempDir() + "/dump.rdb"
+			copying := []string{"import", "--replace", "--from", old.Addr, "--to", own.Addr}
+			export := []string{"export", "--replace", "--addr", old.Addr, "--rdb", file}
+			for _, tt := range []struct {
+				args    []string
+				warning string
+			}{
+				{copying, bySnapshot},
+				{append(copying, "--single-pass"), bySnapshot},
+				{append(copying, "--scan"), byScan},
+				{append(export, "--scan"), byScan},
+				{export, bySnapshot},
+				{[]string{"import", "--replace", "--to", own.Addr, file}, bySnapshot},
+			} {
+				if out := proctest.Tool(t, evald(t), tt.warning, tt.args...); strings.Count(out, "outside keys") != 1 {
+					t.Errorf("evald %q printed this, want one warning:\n%s", tt.args, out)
+				}
+			}
+			own.Do("CONFIG SET min-replicas-to-write 1") // the warning precedes the first write
+			proctest.Tool(t, evald(t), "!(?s)"+bySnapshot+".*NOREPLICAS", copying...)
+		})
+	}
 }

@@ -14,6 +14,9 @@ typedef struct {
 	void (*rewrite)(void *io, void *key, void *value);
 	void *memory, *digest;
 	void (*free)(void *value);
+	int (*aux_load)(void *io, int version, int when);
+	void (*aux_save)(void *io, int when);
+	int aux_when;
 } Methods;
 
 #define API(X) \
@@ -120,13 +123,20 @@ static void release(void *value) {
 	free(t);
 }
 
+static int load_aux(void *io, int version, int when) { return LoadUnsigned(io) != 7; }
+static void save_aux(void *io, int when) { SaveUnsigned(io, 7); }
+
+/* With an argument, it also saves data outside keys: 1 before them, 2 after them. With a second, TRAILLIST is also called TDIGEST.CDF. */
 int RedisModule_OnLoad(void *ctx, void **argv, int argc) {
 	int (*find)(const char *, void *) = *(void **)ctx; /* the first word of a context */
 #define FIND(result, name, parameters) if (find("RedisModule_" #name, &name)) return 1;
 	API(FIND)
 	SetModuleAttribs(ctx, "trails", 1, 1);
-	Methods methods = {.version = 1, .load = load, .save = save, .rewrite = rewrite, .free = release};
+	Methods methods = {.version = 2, .load = load, .save = save, .rewrite = rewrite, .free = release};
+	long long when;
+	if (argc > 0 && !StringToLongLong(argv[0], &when)) methods.aux_load = load_aux, methods.aux_save = save_aux, methods.aux_when = when;
 	type = CreateDataType(ctx, "trailtype", 2, &methods);
+	if (argc > 1 && CreateCommand(ctx, "tdigest.cdf", list, "readonly", 1, 1, 1)) return 1;
 	return !type || CreateCommand(ctx, "trailadd", add, "write", 1, 1, 1) || CreateCommand(ctx, "trailset", set, "write", 1, 1, 1) ||
 		CreateCommand(ctx, "traillist", list, "readonly", 1, 1, 1);
 }
