@@ -19,7 +19,7 @@ func (s *Server) openReplication() {
 		preempt: &s.preempt, pushes: &s.pushes, running: &s.running, waits: &s.waits, newConn: s.newConn}
 	loop := &replicationLoop{hostLoop: s.hostLoop(), memory: &s.memory, paused: &s.paused, scripts: &s.scripts}
 	s.repl.Open(&replication.Host{Config: s.config, Clock: &s.clock, Log: s.opts.Log, KS: s.ks, Env: &s.env, Certs: s.tls.active,
-		Triggers: &s.triggers, RedisVersion: RedisVersion, CodecsWith: Codecs, LayoutsWith: Layouts,
+		Triggers: &s.triggers, RedisVersion: RedisVersion, CodecsWith: Codecs, LayoutsWith: Layouts, InspectModules: InspectModules,
 		Loop: loop, Store: s.hostStore(), Group: s.hostGroup(), Clients: clients})
 }
 

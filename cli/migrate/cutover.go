@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster/remote"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
@@ -63,9 +64,13 @@ func (m *Migration) protectSource() error {
 			lacks = append(lacks, newer.feature)
 		}
 	}
-	stock := []string{"ReJSON", "bf", "search", "timeseries", "vectorset"}
-	if !slices.ContainsFunc(from.modules, func(name string) bool { return !slices.Contains(stock, name) }) {
+	if !slices.ContainsFunc(from.modules, func(name string) bool { return !reply.IsStockModule(name) }) {
 		lacks = append(lacks, "other-modules")
+	}
+	if len(lacks) == 0 { // an evald that refuses the word means the same by an empty list
+		if err := m.To.run("CONFIG", "SET", "repl-replica-lacks", "none"); !remote.Refused(err) {
+			return err
+		}
 	}
 	return m.To.run("CONFIG", "SET", "repl-replica-lacks", strings.Join(lacks, " "))
 }

@@ -181,3 +181,11 @@ func TestProtectsOnlyFromTypesOfTheTarget(t *testing.T) {
 	l.expect(t, l.protectSource(), "",
 		[]string{"target CONFIG SET repl-replica-lacks field-ttl xnack json bloom timeseries array other-modules"})
 }
+
+// An empty list would make the target treat a source that it cannot ask as Redis 7.0.
+func TestSourceThatLacksNothing(t *testing.T) {
+	l := newLab()
+	l.to.config["repl-replica-lacks"], l.from.replies["COMMAND INFO"] = "", array("a", "b", "c", "d", "e")
+	l.from.replies["MODULE"] = "*1\r\n" + array("name", "original")
+	l.expect(t, l.protectSource(), "", []string{"target CONFIG SET repl-replica-lacks none"})
+}

@@ -16,7 +16,7 @@ import (
 // The file is of version 10, which Redis 7.0 reads, unless a payload needs a later version. The writer
 // keeps its first error.
 type FileWriter struct {
-	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom, timeseries, array, vectorset or other-modules.
+	// Lacks lists what the reader cannot load: the words of repl-replica-lacks, names of module types, or PaddedBackLengths.
 	// Key refuses such values. With xnack it also leaves out the state of idempotent producers.
 	Lacks []string
 	// Medium says which attributes the file is to have. It is attribute.File at first. Every server loads such a file, but only an evald
@@ -134,8 +134,8 @@ func (f *FileWriter) key(key []byte, expireAt int64, payload []byte, tail int, a
 	if b[0] == opKeyMeta {
 		return UnsupportedError{"a key with module metadata"}
 	}
-	if need := feature(b); need != "" && slices.Contains(f.Lacks, need) {
-		return fmt.Errorf("key %.80q needs %s, which the receiver lacks", key, need)
+	if err := f.checkLacks(key, payload); err != nil {
+		return err
 	}
 	f.version = max(f.version, uint16(PayloadVersion(payload)))
 	if f.Medium != attribute.Redis && !bytes.Equal(a, f.attributes) {

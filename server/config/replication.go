@@ -38,7 +38,8 @@ func redisReplication(r *Replication) []Parameter {
 		{Name: "repl-timeout", Default: "60", Value: Int{To: &r.Timeout, Min: 1, Max: maxInt32},
 			Summary: "Seconds of silence that end the connection to a primary or a Redis replica."},
 		{Name: "repl-replica-lacks", Default: "", Value: List{&r.ReplicaLacks, checkFeatures},
-			Summary: "What Redis replicas cannot load: any of " + features + ". A full sync that needs it is refused. An extension."},
+			Summary: "What Redis replicas cannot load, for those that cannot be asked: none, or any of " + features +
+				". A full sync that needs it is refused. An extension."},
 		{Name: "repl-protect-replicas", Default: "yes", Value: Bool{&r.Protect},
 			Summary: "Refuses a full sync by which a primary that has lost its data would empty a replica. An extension."},
 		{Name: "replica-announce-ip", Alias: "slave-announce-ip", Default: "", PerNode: true, Value: Text{&r.AnnounceIP},
@@ -54,8 +55,8 @@ const features = "field-ttl xnack json bloom timeseries array vectorset other-mo
 
 func checkFeatures(words []string) error {
 	for _, word := range words {
-		if !slices.Contains(strings.Fields(features), word) {
-			return Error("want any of " + features)
+		if !slices.Contains(strings.Fields(features), word) && !slices.Equal(words, []string{"none"}) {
+			return Error("want none, or any of " + features)
 		}
 	}
 	return nil

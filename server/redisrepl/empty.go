@@ -2,10 +2,12 @@ package redisrepl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -27,38 +29,54 @@ const (
 
 // AskSize returns what the replica at addr has. config and password may be zero.
 func AskSize(addr string, config *tls.Config, password string) (keys, libraries int64, err error) {
-	info, err := askInfo(addr, config, password)
-	if err == nil && info["master_link_status"] != "down" && info["link_down"] != "1" { // behind NAT, the address can be another server's
-		err = errors.New("another server has its address")
+	conn, r, err := dialReplica(addr, config, password)
+	if err != nil {
+		return 0, 0, err
 	}
-	return info.Keys(), info.Int("number_of_libraries"), err
+	defer conn.Close()
+	text, err := readInfo(conn, r)
+	info := reply.ParseInfo(text)
+	return info.Keys(), info.Int("number_of_libraries"), cmp.Or(err, checkWaiting(info))
 }
 
-func askInfo(addr string, config *tls.Config, password string) (reply.Info, error) {
+// checkWaiting fails unless INFO is that of a replica without a link. Behind NAT, the address can be another server's.
+func checkWaiting(info reply.Info) error {
+	if info["master_link_status"] != "down" && info["link_down"] != "1" {
+		return errors.New("another server has its address")
+	}
+	return nil
+}
+
+// dialReplica returns a connection that lasts for askTimeout.
+func dialReplica(addr string, config *tls.Config, password string) (net.Conn, *bufio.Reader, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	conn, err := tcpconn.Dial(ctx, "tcp", addr, config, askTimeout)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(askTimeout))
 	r := bufio.NewReader(conn)
 	if password != "" { // if it is refused, INFO may still work
 		conn.Write(respclient.AppendCommand(nil, "AUTH", password))
 		if _, err := readLine(r); err != nil {
-			return nil, err
+			conn.Close()
+			return nil, nil, err
 		}
 	}
+	return conn, r, nil
+}
+
+func readInfo(conn net.Conn, r *bufio.Reader) (string, error) {
 	conn.Write(respclient.AppendCommand(nil, "INFO")) // the read reports a failure
 	h, err := reply.ReadHeader(r, maxInfo)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if h.Kind != '$' || h.Len < 0 || h.Len > maxInfo {
 		code, _, _ := strings.Cut(string(h.Text), " ")
-		return nil, fmt.Errorf("it refused INFO with %.20q", code)
+		return "", fmt.Errorf("it refused INFO with %.20q", code)
 	}
 	text, err := reply.ReadBody(r, h.Len)
-	return reply.ParseInfo(string(text)), err
+	return string(text), err
 }

@@ -75,6 +75,9 @@ type Replica struct {
 	records                bool // it wants jobs, dead letters and call ids
 	attributes             bool // it has redisrepl.AttributesOption
 
+	asking    chan abilities // gets the answer of askAbilities; nil: none is awaited
+	abilities abilities
+
 	empty       chan error // gets the answer of askIfEmpty; nil: its full sync may begin
 	snapshot    *snapshot
 	sent, acked int64 // offsets; acked is -1 before the first ACK
@@ -184,6 +187,7 @@ func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
 		if d.mayLoseData(p, id, next) {
 			d.askIfEmpty(p, id)
 		}
+		d.askAbilities(p)
 		d.attach(p, queuedForSync)
 	}
 	return nil

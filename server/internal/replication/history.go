@@ -77,14 +77,20 @@ func (d *downstream) mayLoseData(p *Replica, id string, next int64) bool {
 	}
 }
 
-// askIfEmpty delays the replica's full sync until admit has the answer. It connects only to the host that the replica came from, and
-// sends only a password that the replica has shown itself.
-func (d *downstream) askIfEmpty(p *Replica, id string) {
+// loginOf says how to ask a replica. This server connects only to the host that the replica came from, and sends only a password that
+// the replica has shown itself.
+func (d *downstream) loginOf(p *Replica) (addr, password string) {
 	host, _, _ := net.SplitHostPort(p.c.Addr())
-	addr, password, dialer := net.JoinHostPort(host, strconv.Itoa(p.port)), "", d.dialer()
 	if p.c.UserName() == "default" {
 		password = d.Config.RequirePass
 	}
+	return net.JoinHostPort(host, strconv.Itoa(p.port)), password
+}
+
+// askIfEmpty delays the replica's full sync until admit has the answer.
+func (d *downstream) askIfEmpty(p *Replica, id string) {
+	addr, password := d.loginOf(p)
+	dialer := d.dialer()
 	answer, known, ours := make(chan error, 1), id == "?" && slices.Contains(d.history().replicas, p.addr()), d.keys()
 	p.empty = answer
 	go func() {
@@ -112,7 +118,7 @@ func (d *downstream) admit() (first *Replica) {
 				p.empty = nil
 			}
 		}
-		if first == nil && p.stage == queuedForSync && p.empty == nil {
+		if first == nil && p.stage == queuedForSync && p.empty == nil && d.ready(p) {
 			first = p
 		}
 	}

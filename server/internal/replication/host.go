@@ -5,6 +5,7 @@
 //	downstream.go  this server as a primary; snapshot.go writes full syncs
 //	failover.go    exchanging these roles without losing a write
 //	history.go     refusing a full sync from a primary that has lost its data
+//	abilities.go   refusing a full sync that the replica could not load
 //
 // Everything runs on the event loop, except the writing of a snapshot. The package reaches the server only through Host.
 // server/redisrepl has the wire protocol.
@@ -18,6 +19,7 @@ import (
 	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
@@ -38,6 +40,8 @@ type Host struct {
 	CodecsWith func(libraries []byte) (engine.ModuleCodecs, error)
 	// LayoutsWith is the same for the layouts of its types.
 	LayoutsWith func(libraries []byte) (engine.ModuleLayouts, error)
+	// InspectModules loads the modules among the code of libraries. Any goroutine may call it.
+	InspectModules func(sources []string) ([]*scripting.Inspected, error)
 
 	Loop
 	Store

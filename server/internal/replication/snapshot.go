@@ -106,7 +106,7 @@ func (d *downstream) write(p *Replica) {
 	file := rdb.NewFileWriterFor(dst, p.dialect)
 	file.Medium, file.Layouts = p.medium(), d.KS.Layouts.Known()
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
-		file.Lacks = append(strings.Fields(d.Config.Replication.ReplicaLacks), "evald")
+		file.Lacks = append(d.lacks(p), "evald")
 	}
 	encode := func(keys func(*rdb.FileWriter) error) error {
 		if p.librariesOnly {
@@ -148,6 +148,9 @@ func (d *downstream) sendSnapshot(p *Replica) error {
 	d.behind = d.behind || !c.Congested()
 	if snap.err != nil {
 		d.nextSnapshot = now + 100 + 10*(now-snap.began) // the replica retries at once, and would keep a core busy
+		if !p.rdbOnly && !p.evald {
+			return d.refuseSnapshot(p)
+		}
 		if !p.rdbOnly {
 			return fmt.Errorf("full sync: %w", snap.err)
 		}
