@@ -28,7 +28,8 @@ func (a *App) migrateCommand() *cli.Command {
 			&cli.BoolFlag{Name: "cutover", Usage: "then make --to the primary, and --from its replica"},
 			&cli.BoolFlag{Name: "back", Usage: "undo a cutover, with all writes since: make --from the primary again"},
 			&cli.BoolFlag{Name: "replace", Usage: "allow the full sync to delete the target's keys, and the libraries that Redis can hold"},
-			&cli.BoolFlag{Name: "force", Usage: "accept the risks in the preflight report"},
+			&cli.StringSliceFlag{Name: "accept", Usage: "continue despite the `RISK` that the report names; may be repeated"},
+			&cli.BoolFlag{Name: "force", Usage: "accept all risks"},
 			&cli.BoolFlag{Name: "no-verify", Usage: "skip the comparison of all keys"},
 			&cli.StringFlag{Name: "link-addr", Usage: "the `HOST:PORT` at which the target reaches the source, if that differs"},
 			&cli.DurationFlag{Name: "max-pause", Value: time.Second, Usage: "how long writes may wait for the target to catch up"},
@@ -54,6 +55,10 @@ func (a *App) migrate(c *cli.Context) error {
 	m := migrate.Migration{LinkAddr: bracketIPv6(c.String("link-addr")), Out: a.Out, CheckOnly: c.Bool("check"),
 		Replace: c.Bool("replace"), Force: c.Bool("force"), NoVerify: c.Bool("no-verify"), Back: c.Bool("back"),
 		Cutover: c.Bool("cutover") || c.Bool("back"), MaxPause: c.Duration("max-pause"), Timeout: c.Duration("timeout")}
+	var err error
+	if m.Accept, err = migrate.ParseRisks(c.StringSlice("accept")); err != nil {
+		return fmt.Errorf("--accept: %w", err)
+	}
 	ends, err := a.servers(c, c.String("to"), c.String("from"))
 	switch {
 	case err != nil:

@@ -29,6 +29,7 @@ type Migration struct {
 	CheckOnly bool          // stop after the preflight report
 	Replace   bool          // To may lose the data that it has
 	Force     bool          // risks in the preflight report do not stop the migration
+	Accept    []Risk        // nor do these without Force
 	NoVerify  bool          // skip the comparison of keys
 	Cutover   bool          // exchange the roles
 	Back      bool          // To is the old server, and must be a replica

@@ -3,6 +3,7 @@ package migrate
 // Modules. Redis has one in C, and evald has its port, a library. Replication carries neither: each stays on its server.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -130,16 +131,55 @@ func (v *inventory) modules() error {
 		if err != nil {
 			return err
 		}
+		if err := v.namesakes(name, commands); err != nil {
+			return err
+		}
 		has := len(missing) < len(commands) || slices.Contains(v.to.modules, name)
 		switch names := strings.Join(missing, " "); {
 		case names == "":
-			v.add(!has, false, "the target lacks the module %q", name)
+			v.add(!has, noRisk, "the target lacks the module %q", name)
 		case has:
-			v.add(true, false, "the target lacks these commands of the module %q: %s", name, names)
+			v.add(true, noRisk, "the target lacks these commands of the module %q: %s", name, names)
 		default:
-			v.add(true, false, "the target lacks the module %q, with the commands %s", name, names)
+			v.add(true, noRisk, "the target lacks the module %q, with the commands %s", name, names)
 		}
 	}
+	return nil
+}
+
+// namesakes names the commands of a source's module for which the target would run those of another, bundled module. They do not know
+// the port's type: they reply WRONGTYPE, or create keys that the port cannot open.
+func (v *inventory) namesakes(module string, commands []string) error {
+	if !v.to.isEvald() || v.to.loading() || len(commands) == 0 {
+		return nil
+	}
+	docs, err := v.To.do(append([]string{"COMMAND", "DOCS"}, commands...)...)
+	libraries, failed := v.To.do("FUNCTION", "LIST", "ALL")
+	if err := cmp.Or(err, failed); err != nil {
+		return err
+	}
+	deployed := map[string]bool{}
+	for _, item := range libraries.Array() {
+		f := respclient.Fields(item)
+		for _, name := range texts(f["commands"]) {
+			deployed[name] = deployed[name] || f["bundled"].Integer() == 0
+		}
+	}
+	var names []string
+	ported := false
+	for name, doc := range respclient.Fields(docs) {
+		switch owner := respclient.Fields(doc)["module"].String(); {
+		case deployed[name]:
+			ported = true
+		case owner != "" && owner != module:
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	v.add(len(names) > 0 && ported, riskBundledCommand, "the port of the module %q lacks these commands, and bundled ones of the same "+
+		"name would run instead, which do not know its keys: %s", module, strings.Join(names, " "))
+	v.add(len(names) > 0 && !ported, noRisk, "the target has no port of the module %q, and would run bundled commands of the same name: %s",
+		module, strings.Join(names, " "))
 	return nil
 }
 
@@ -167,9 +207,11 @@ func (r *report) checkPort(key string, payload []byte) (decided bool) {
 	case err != nil:
 		return false
 	case newest < 0:
-		r.risk(true, "the type %s of library %q has no rdb callbacks, so the target cannot load keys such as %.80q", name, t["library"], key)
+		r.namedRisk(riskMissingType, true, "the type %s of library %q has no rdb callbacks, so the target cannot load keys such as %.80q",
+			name, t["library"], key)
 	case newest < version:
-		r.risk(true, "the type %s of library %q loads version %d at most, and keys such as %.80q have version %d: raise rdb.version",
+		r.namedRisk(riskMissingType, true,
+			"the type %s of library %q loads version %d at most, and keys such as %.80q have version %d: raise rdb.version",
 			name, t["library"], newest, key, version)
 	default:
 		r.warning(t.number("rdb_version") > int64(version), "the type %s of library %q saves version %s, and the source saves %d: "+

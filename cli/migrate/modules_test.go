@@ -77,6 +77,16 @@ func moduleCommands(specs string) func(*lab) {
 	}
 }
 
+// namesakes is moduleCommands for a target that has both: one may be deployed, and otherwise they belong to a bundled module.
+func namesakes(deployed, bundled string) func(*lab) {
+	return func(l *lab) {
+		moduleCommands(array("getx") + array("setx"))(l)
+		l.to.becomeEvald()
+		l.to.replies["COMMAND DOCS"] = "*4\r\n" + bulk("getx") + array("module", bundled) + bulk("setx") + array("module", bundled)
+		l.to.replies["FUNCTION LIST ALL"] = "*1\r\n*4\r\n" + bulk("bundled") + ":0\r\n" + bulk("commands") + array(deployed)
+	}
+}
+
 func TestExpiryTimesOfACModule(t *testing.T) {
 	payload, m := resp.BytesValue(new(rdb.Writer).String([]byte("v"))), &newLab().Migration
 	for _, tt := range []struct {

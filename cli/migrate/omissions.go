@@ -18,8 +18,8 @@ const neverMoved = "never moved: the configuration, statistics and the connectio
 
 // An omission is something that the source has and the target does not get.
 type omission struct {
-	text  string
-	risky bool // the application loses work or code, so it needs --force
+	text string
+	risk Risk // if the application loses work or code
 }
 
 // An inventory collects the omissions of one pair of servers.
@@ -30,9 +30,9 @@ type inventory struct {
 	list     []omission
 }
 
-func (v *inventory) add(found, risky bool, format string, args ...any) {
+func (v *inventory) add(found bool, risk Risk, format string, args ...any) {
 	if found {
-		v.list = append(v.list, omission{fmt.Sprintf(format, args...), risky})
+		v.list = append(v.list, omission{fmt.Sprintf(format, args...), risk})
 	}
 }
 
@@ -71,7 +71,7 @@ func (v *inventory) settings() {
 		"script-rollback", "multi-rollback", "call-id-ttl", "call-id-max-memory", "trigger-max-runtime"} {
 		from, onSource := v.from.config[name]
 		to, onTarget := v.to.config[name]
-		v.add(onSource && from != to && (onTarget || from == "yes"), false,
+		v.add(onSource && from != to && (onTarget || from == "yes"), noRisk,
 			"the parameter %s is %q on the source and %q on the target", name, from, to)
 	}
 }
@@ -81,7 +81,7 @@ func (v *inventory) indexes() {
 	to, _ := v.To.do("FT._LIST")
 	missing := slices.DeleteFunc(texts(from), func(name string) bool { return v.linked && slices.Contains(texts(to), name) })
 	slices.Sort(missing)
-	v.add(len(missing) > 0, false,
+	v.add(len(missing) > 0, noRisk,
 		"search indexes are not copied, nor are aliases and dictionaries: create them again with FT.CREATE after the cutover: %q", missing)
 }
 
@@ -89,7 +89,7 @@ func (v *inventory) indexes() {
 func (v *inventory) moduleData() {
 	types := rdb.Skipped(strings.Split(v.to.info["link_skipped_types"], ","))
 	for _, text := range slices.DeleteFunc(types, func(name string) bool { return name == "" || name == rdb.IndexType }).Warnings() {
-		v.add(v.linked, false, "%s", text)
+		v.add(v.linked, noRisk, "%s", text)
 	}
 }
 
@@ -97,7 +97,7 @@ func (v *inventory) users() error {
 	from, err := v.From.users()
 	to, failed := v.To.users()
 	for _, name := range slices.Sorted(maps.Keys(from)) {
-		v.add(to[name] != nil && !slices.Equal(significant(from[name]), significant(to[name])), false,
+		v.add(to[name] != nil && !slices.Equal(significant(from[name]), significant(to[name])), noRisk,
 			"user %q has other rules or passwords on the target, and keeps them", name)
 	}
 	return cmp.Or(err, failed)
@@ -105,12 +105,12 @@ func (v *inventory) users() error {
 
 // code covers scripts and libraries.
 func (v *inventory) code() error {
-	v.add(v.from.info.number("number_of_cached_scripts") > 0, false, "cached scripts: clients must load them again on NOSCRIPT")
+	v.add(v.from.info.number("number_of_cached_scripts") > 0, noRisk, "cached scripts: clients must load them again on NOSCRIPT")
 	if !v.from.isEvald() {
 		return nil
 	}
 	called := v.from.info["cmdstat_fcall"] != "" || v.from.info["cmdstat_fcall_ro"] != ""
-	v.add(called && !v.to.isEvald(), false,
+	v.add(called && !v.to.isEvald(), noRisk,
 		"evald's bundled functions are not replicated: if clients call them, run evald scripts load against %s first", v.From.Addr)
 	libraries, err := v.From.do("FUNCTION", "LIST")
 	if err != nil || len(libraries.Array()) == 0 {
@@ -132,7 +132,7 @@ func (v *inventory) code() error {
 		}
 	}
 	slices.Sort(older)
-	v.add(len(older) > 0, false, "earlier versions of the libraries %q, which FUNCTION ROLLBACK needs", older)
+	v.add(len(older) > 0, noRisk, "earlier versions of the libraries %q, which FUNCTION ROLLBACK needs", older)
 	if v.to.isEvald() {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (v *inventory) code() error {
 		name, _, _ := strings.Cut(text, ":")
 		return ports[name]
 	})
-	v.add(len(leftOut) > 0, true, "libraries that use evald's extensions: %q", leftOut)
+	v.add(len(leftOut) > 0, riskLibraries, "libraries that use evald's extensions: %q", leftOut)
 	return err
 }
 
@@ -158,8 +158,8 @@ func (v *inventory) callbacks() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		a, b := from[name], to[name]
-		v.add(a.state == "active" && b.state == "paused", false, "%q is paused only on the target: see TRIGGER RESUME", name)
-		v.add(a.owner == "default" && b.owner != "" && b.owner != a.owner, false,
+		v.add(a.state == "active" && b.state == "paused", noRisk, "%q is paused only on the target: see TRIGGER RESUME", name)
+		v.add(a.owner == "default" && b.owner != "" && b.owner != a.owner, noRisk,
 			"%q runs as user default on the source and as %q on the target: see TRIGGER OWNER", name, b.owner)
 	}
 	if v.from.carriesJobs() && v.to.carriesJobs() {
@@ -170,14 +170,14 @@ func (v *inventory) callbacks() error {
 	for _, name := range slices.Sorted(maps.Keys(from)) {
 		r := from[name]
 		letters += r.letters
-		v.add(r.jobs > 0 && r.kind != "cron", true, "%d waiting job(s) of the %s %q would never run: %s", r.jobs, r.kind, name, why)
+		v.add(r.jobs > 0 && r.kind != "cron", riskJobs, "%d waiting job(s) of the %s %q would never run: %s", r.jobs, r.kind, name, why)
 	}
-	v.add(letters > 0, false, "%d dead letter(s): %s", letters, why)
+	v.add(letters > 0, noRisk, "%d dead letter(s): %s", letters, why)
 	n := v.from.info.number("call_ids")
-	v.add(n > 0, false, "%d call id(s), so a call that is retried across the cutover may run twice: %s", n, why)
+	v.add(n > 0, noRisk, "%d call id(s), so a call that is retried across the cutover may run twice: %s", n, why)
 	for _, name := range slices.Sorted(maps.Keys(to)) { // evald 0.2 keeps its jobs when it becomes a replica
 		r := to[name]
-		v.add(v.linked && !v.to.carriesJobs() && r.jobs > 0 && r.kind == "timer", true,
+		v.add(v.linked && !v.to.carriesJobs() && r.jobs > 0 && r.kind == "timer", riskJobs,
 			"the removal of timers: the target still has %d of %q from before it became a replica, and would run them. "+
 				"Upgrade it, or send it REPLICAOF NO ONE and start over with --replace", r.jobs, name)
 	}

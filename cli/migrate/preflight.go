@@ -131,8 +131,7 @@ func (m *Migration) preflight(linked bool) (err error) {
 func (r *report) checkOmissions(linked bool) error {
 	list, err := r.omissions(linked, true)
 	for _, o := range list {
-		r.risk(o.risky, "not moved: %s", o.text)
-		r.warning(!o.risky, "not moved: %s", o.text)
+		r.namedRisk(o.risk, true, "not moved: %s", o.text)
 	}
 	if r.CheckOnly {
 		r.say(neverMoved)
@@ -151,15 +150,15 @@ func (r *report) checkSettings() {
 	}
 	const tlsMismatch = "tls-replication is %s on %s, which does not match the URL of %s"
 	tls := func(v survey) string { return cmp.Or(v.config["tls-replication"], "no") }
-	r.risk((tls(to) == "yes") != r.From.TLS && r.LinkAddr == r.From.Addr, tlsMismatch, tls(to), r.To.Addr, r.From.Addr)
-	r.risk(r.Cutover && tls(from) != tls(to), "tls-replication must be equal on both servers for the cutover")
+	r.namedRisk(riskTLS, (tls(to) == "yes") != r.From.TLS && r.LinkAddr == r.From.Addr, tlsMismatch, tls(to), r.To.Addr, r.From.Addr)
+	r.namedRisk(riskTLS, r.Cutover && tls(from) != tls(to), "tls-replication must be equal on both servers for the cutover")
 	r.problem(r.Cutover && from.config["replica-read-only"] == "no" && from.info["evald_version"] == "",
 		"replica-read-only is no on the source, so it would accept writes after the cutover")
 	r.warning(from.config.number("repl-backlog-size") < advisedBacklog,
 		"repl-backlog-size is %s on the source: after more writes than that, an interrupted link needs a full sync",
 		from.config["repl-backlog-size"])
 	skew := (from.clock - to.clock).Abs().Round(time.Millisecond)
-	r.risk(skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
+	r.namedRisk(riskClockSkew, skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
 }
 
 func (r *report) checkCapacity(linked bool) error {
@@ -187,7 +186,7 @@ func (r *report) checkMemory() {
 	from, to := r.from, r.to
 	limit := cmp.Or(to.config.number("maxmemory"), to.info.number("total_system_memory"))
 	size := from.info.number("used_memory_dataset")
-	r.risk(limit > 0 && size > limit, "the source has %d bytes of data, and the target has memory for %d", size, limit)
+	r.namedRisk(riskMemory, limit > 0 && size > limit, "the source has %d bytes of data, and the target has memory for %d", size, limit)
 }
 
 // checkCommands looks up on the target what the source's clients have called.
@@ -206,7 +205,7 @@ func (r *report) checkCommands() error {
 		if spec := here.Array()[i].Array(); len(spec) > 2 && there.Array()[i].IsNull() {
 			const format = "clients have called %q, which the target lacks; if they no longer do, run CONFIG RESETSTAT on the source"
 			writes := slices.Contains(texts(spec[2]), "write")
-			r.risk(writes, format, request[i+2])
+			r.namedRisk(riskMissingCommand, writes, format, request[i+2])
 			r.warning(!writes, format, request[i+2])
 		}
 	}
@@ -217,12 +216,13 @@ func (r *report) checkAccess() error {
 	from, err := r.From.users()
 	to, failed := r.To.users()
 	open := func(rules []string) bool { return slices.Contains(rules, "on") && slices.Contains(rules, "nopass") }
-	r.risk(err == nil && !open(from["default"]) && open(to["default"]), "the source needs a login, and the target does not")
+	r.namedRisk(riskNoLogin, err == nil && !open(from["default"]) && open(to["default"]), "the source needs a login, and the target does not")
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		r.warning(err == nil && from[name] == nil, "user %q exists only on the target: delete it there if it was revoked", name)
 	}
 	sentinels, _ := r.From.do("PUBSUB", "CHANNELS", "__sentinel__:hello")
-	r.risk(r.Cutover && len(sentinels.Array()) > 0, "a Sentinel watches the source and would undo the cutover: run SENTINEL REMOVE")
+	r.namedRisk(riskSentinel, r.Cutover && len(sentinels.Array()) > 0,
+		"a Sentinel watches the source and would undo the cutover: run SENTINEL REMOVE")
 	return cmp.Or(err, failed)
 }
 
@@ -267,7 +267,7 @@ func (r *report) offer(key, typeName string) error {
 	if _, _, isModule := rdb.ModuleType(payload.Bytes()); isModule && r.to.isEvald() && r.to.declaredType(typeName) == nil {
 		advice = ". Deploy a module that declares this type"
 	}
-	r.risk(!replica, "the target refuses key %.80q of type %s: %v%s", key, typeName, err, advice)
+	r.namedRisk(riskMissingType, !replica, "the target refuses key %.80q of type %s: %v%s", key, typeName, err, advice)
 	return nil
 }
 

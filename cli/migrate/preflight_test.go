@@ -14,7 +14,7 @@ type verdict int
 const (
 	silent  verdict = iota
 	warning         // never stops the migration
-	risk            // stops it unless --force is given
+	risk            // stops it unless it is accepted
 	problem         // always stops it
 )
 
@@ -130,6 +130,9 @@ var preflightCases = []struct {
 	{"module without a port", moduleCommands("$-1\r\n$-1\r\n"), warning, `"original", with the commands getx setx`},
 	{"port lacks a command", moduleCommands(array("getx") + "$-1\r\n"), warning, `module "original": setx`},
 	{"port of another name", moduleCommands(array("getx") + array("setx")), silent, ""},
+	{"bundled command in a port's gap", namesakes("setx", "bf"), risk, `"original" lacks these commands, and bundled ones`},
+	{"bundled commands without a port", namesakes("other", "bf"), warning, "bundled commands of the same name: getx setx"},
+	{"bundled replacement", namesakes("setx", "original"), silent, ""},
 	{"port", ported("rdb_version=2,rdb_newest=2"), silent, ""},
 	{"port without callbacks", ported("rdb_version=-1,rdb_newest=-1"), risk, "has no rdb callbacks"},
 	{"port is older", ported("rdb_version=1,rdb_newest=1"), risk, "loads version 1 at most"},

@@ -203,6 +203,25 @@ func TestUnfitPorts(t *testing.T) {
 	refused("--cutover", `1 key(s) differ: ["k"]`)
 }
 
+func TestBundledCommandIsNoPartOfAPort(t *testing.T) {
+	t.Parallel()
+	old, own := startOriginal(t, redistest.Redis88, "0", "cdf"), startEvald(t, "--in-memory")
+	old.Do("TRAILADD k a")
+	own.Do("FUNCTION LOAD", port(t))
+	migrate := func(pattern string, flags ...string) string {
+		return proctest.Tool(t, evald(t), pattern, append([]string{"migrate", "--from", old.Addr, "--to", own.Addr}, flags...)...)
+	}
+	const refusal = `!"trails" lacks these commands.*: tdigest.cdf \(--accept bundled-command continues\)`
+	migrate(refusal, "--check")
+	migrate(refusal, "--cutover", "--accept", "memory")
+	migrate(`!no risk has the name "bundled"`, "--check", "--accept", "bundled")
+	migrate("preflight passed", "--check", "--accept", "memory", "--accept", "bundled-command")
+	own.Do("FUNCTION LOAD REPLACE", port(t)+"module.command{syntax = 'TDIGEST.CDF key', callback = function() return 0 end}")
+	if out := migrate("verified"); strings.Contains(out, "bundled") {
+		t.Errorf("a complete port is accused:\n%s", out)
+	}
+}
+
 func TestImportWithAPort(t *testing.T) {
 	for _, preamble := range []string{"yes", "no"} {
 		t.Run("preamble "+preamble, func(t *testing.T) {
