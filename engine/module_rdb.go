@@ -56,7 +56,7 @@ func (c ModuleCodecs) Bundled() ModuleCodecs {
 
 // ForPrimary returns the codecs for a payload that this server's primary has sent.
 func (c ModuleCodecs) ForPrimary(payload []byte) ModuleCodecs {
-	if OnlyEvaldReads(payload) {
+	if _, own := rdb.AttributesOf(payload).Get(attribute.ModuleParts); own || OnlyEvaldReads(payload) {
 		return c.Native()
 	}
 	return c

@@ -1,14 +1,12 @@
 package migrate
 
-// Triggers and jobs between two evalds. The link carries jobs, dead letters and call ids, but no owners and pauses.
+// Triggers and jobs between two evalds. The link carries jobs, dead letters and call ids.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/tidwall/resp"
@@ -41,37 +39,6 @@ func (s *Server) registrations() (map[string]registration, error) {
 		return nil, nil
 	}
 	return parseRegistrations(list), err
-}
-
-// copyCallbacks gives To the owners and pauses of From. It keeps what an operator has restricted on To: a pause, or an
-// owner where From has the default user.
-func (m *Migration) copyCallbacks() error {
-	from, err := m.From.registrations()
-	to, failed := m.To.registrations()
-	if err := cmp.Or(err, failed); err != nil {
-		return err
-	}
-	owned := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(from)) {
-		a, b := from[name], to[name]
-		if a.library == "" || b.library != a.library {
-			continue
-		}
-		if a.owner != b.owner && a.owner != "default" && !owned[a.library] {
-			if err := m.To.run("TRIGGER", "OWNER", a.library, a.owner); err != nil {
-				return fmt.Errorf("copy the owner of library %q: %w", a.library, err)
-			}
-			owned[a.library] = true
-			m.say("copied the owner %q of library %q", a.owner, a.library)
-		}
-		if a.state == "paused" && b.state != "paused" {
-			if err := m.To.run("TRIGGER", "PAUSE", name); err != nil {
-				return fmt.Errorf("copy the pause of %q: %w", name, err)
-			}
-			m.say("copied the pause of %q", name)
-		}
-	}
-	return nil
 }
 
 // A tally is what can be compared of jobs, dead letters and call ids without reading them all.

@@ -191,6 +191,28 @@ func (v survey) declaredType(name string) fields {
 	return fields(reply.Info(v.info).Parts("type_" + name))
 }
 
+// replacesType reports whether the full sync brings the library of a type. It does not replace a loadmodule file.
+func (r *report) replacesType(name string) bool {
+	return r.from.declaredType(name) != nil && r.to.isEvald() && (r.to.declaredType(name) == nil || len(r.to.fromFiles) == 0)
+}
+
+// replicatedCommands returns those that the full sync brings to an evald, with their libraries.
+func (r *report) replicatedCommands() map[string]bool {
+	commands := map[string]bool{}
+	if !r.from.isEvald() || !r.to.isEvald() {
+		return commands
+	}
+	replicated, _ := r.From.libraries() // checkLibraries reports an error
+	list, _ := r.From.do("FUNCTION", "LIST", "LOADED")
+	for _, item := range list.Array() {
+		f := respclient.Fields(item)
+		for _, name := range texts(f["commands"]) {
+			_, commands[name] = replicated[f["library_name"].String()]
+		}
+	}
+	return commands
+}
+
 // checkPort compares the declaration of a module's type on the target with a value of the source. Unlike RESTORE, that works on a replica
 // too. It returns true if the value need not be offered.
 func (r *report) checkPort(key string, payload []byte) (decided bool) {
@@ -198,8 +220,8 @@ func (r *report) checkPort(key string, payload []byte) (decided bool) {
 	if !ok {
 		return false
 	}
-	if r.from.declaredType(name) != nil && r.to.isEvald() { // the full sync brings its library
-		return true
+	if r.from.declaredType(name) != nil && r.to.isEvald() { // the target has it from a loadmodule file, and must be offered the layout
+		return false
 	}
 	t := r.to.declaredType(name)
 	newest, err := strconv.Atoi(t["rdb_newest"])

@@ -48,6 +48,7 @@ func (m *Migration) omissions(linked, jobs bool) (_ []omission, err error) {
 	v.settings()
 	v.indexes()
 	v.moduleData()
+	v.attributes()
 	err = cmp.Or(v.modules(), v.users(), v.code())
 	if err == nil && jobs {
 		err = v.callbacks()
@@ -158,7 +159,7 @@ func (v *inventory) callbacks() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		a, b := from[name], to[name]
-		v.add(a.state == "active" && b.state == "paused", noRisk, "%q is paused only on the target: see TRIGGER RESUME", name)
+		v.add(a.state != "" && a.state != "paused" && b.state == "paused", noRisk, "%q is paused only on the target: see TRIGGER RESUME", name)
 		v.add(a.owner == "default" && b.owner != "" && b.owner != a.owner, noRisk,
 			"%q runs as user default on the source and as %q on the target: see TRIGGER OWNER", name, b.owner)
 	}

@@ -191,11 +191,11 @@ func (r *report) checkMemory() {
 
 // checkCommands looks up on the target what the source's clients have called.
 func (r *report) checkCommands() error {
-	request := []string{"COMMAND", "INFO", "ping"}
+	request, replicated := []string{"COMMAND", "INFO", "ping"}, r.replicatedCommands()
 	for _, field := range slices.Sorted(maps.Keys(r.from.info)) {
 		name, ok := strings.CutPrefix(field, "cmdstat_")
-		ours := name == "ft._list" || name == "trigger|list" // the preflight calls these
-		if ok && !ours && !strings.HasPrefix(r.from.info[field], "calls=0,") {
+		ours := slices.Contains([]string{"ft._list", "trigger|list", "script|list", "function|versions"}, name) // the preflight calls these
+		if ok && !ours && !replicated[name] && !strings.HasPrefix(r.from.info[field], "calls=0,") {
 			request = append(request, name)
 		}
 	}
@@ -254,6 +254,9 @@ func (r *report) checkTypes() error {
 
 // offer restores a value with an expiry in the past, so the target decodes it and stores nothing.
 func (r *report) offer(key, typeName string) error {
+	if r.replacesType(typeName) {
+		return nil
+	}
 	payload, err := r.From.do("DUMP", key)
 	if err != nil || payload.IsNull() || r.checkPort(key, payload.Bytes()) {
 		return err

@@ -38,6 +38,7 @@ type verifier struct {
 	keys     int
 	shown    time.Time
 
+	exact    bool // the link carries attributes
 	codecs   engine.ModuleCodecs
 	deployed map[string]bool     // the types that libraries declare
 	port     *Server             // the side that has them, if the other does not
@@ -47,7 +48,7 @@ type verifier struct {
 	lateBy   time.Duration
 }
 
-// Verify compares the value and the expiry of every key of both servers, and their libraries.
+// Verify compares every key and library of both servers, with the attributes that the link carries.
 func (m *Migration) Verify(ctx context.Context) error {
 	v := &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{},
 		expiries: map[string][2]int64{}}
@@ -56,13 +57,18 @@ func (m *Migration) Verify(ctx context.Context) error {
 	if err := cmp.Or(err, failed, v.findCodecs()); err != nil {
 		return err
 	}
+	link, err := m.To.role()
+	if err != nil {
+		return err
+	}
+	v.exact = link.fields["link_carries_attributes"] == "1"
 	maps.Copy(both, to)
 	for _, v.db = range both.databases() {
 		if err := v.database(ctx); err != nil {
 			return fmt.Errorf("verify database %d: %w", v.db, err)
 		}
 	}
-	if err := cmp.Or(v.checkPorts(), v.libraries()); err != nil {
+	if err := cmp.Or(v.checkPorts(), v.libraries(), v.callbacks()); err != nil {
 		return err
 	}
 	if err := v.jobs(ctx); err != nil {
@@ -261,6 +267,9 @@ func (v *verifier) findCodecs() (err error) {
 
 // digest hashes a key of one side. A module that drops a field when it loads a value would make both sides look equal, so it notes that.
 func (v *verifier) digest(key string, payload []byte, at, now int64) (string, error) {
+	if v.exact {
+		return v.exactDigest(payload, at, now)
+	}
 	name, _, _ := rdb.ModuleType(payload)
 	if !v.deployed[name] || v.codecs[name].Read == nil || at > 0 && at <= now {
 		return digest(v.codecs, payload, at, now)

@@ -145,16 +145,10 @@ func must(c *proctest.Conn) func(string, ...string) string {
 
 // A probe gives a source one attribute, and shows it on any server.
 type probe struct {
-	set  func(s *source)
-	show func(s *source, c *proctest.Conn) string
+	set  func(s *proctest.Conn)
+	show func(c *proctest.Conn) string
 	// A tool that leaves it behind says so, unless it is silent. An incidental one may arrive although no medium carries it.
 	silent, incidental bool
-}
-
-// A source is a server that is being filled.
-type source struct {
-	*proctest.Conn
-	foreign map[string]string // payloads in another layout than its types have, by type
 }
 
 func eachKey(show func(k kind) string) (all string) {
@@ -168,8 +162,8 @@ func eachKey(show func(k kind) string) (all string) {
 
 // fields returns some fields of each item of a list of maps.
 func fields(list reply.Value, names ...string) (text string) {
-	for _, item := range list.Items {
-		for pair := range slices.Chunk(item.Items, 2) {
+	for _, item := range list.Elems {
+		for pair := range slices.Chunk(item.Elems, 2) {
 			if slices.Contains(names, pair[0].Text) {
 				text += proctest.Text(pair[1]) + " "
 			}
@@ -178,42 +172,42 @@ func fields(list reply.Value, names ...string) (text string) {
 	return text
 }
 
-func ask(line string, args ...string) func(*source, *proctest.Conn) string {
-	return func(_ *source, c *proctest.Conn) string { return c.Try(line, args...) }
+func ask(line string, args ...string) func(*proctest.Conn) string {
+	return func(c *proctest.Conn) string { return c.Try(line, args...) }
 }
 
-// forget leaves a type undeclared, after a value in the other order of fields has been dumped.
-func (s *source) forget(name string, keepValue bool) {
-	key := name + "{m}"
-	for _, order := range []string{"'count', 'price'", "'price', 'count'"} {
-		s.Do("DEL", key)
-		s.Do("FUNCTION LOAD", pair(name, order))
-		s.Do(name+".SET", key)
-		if s.foreign[name] == "" {
-			s.foreign[name] = s.Do("DUMP", key).Text
-		}
-		s.Do("FUNCTION DELETE", name)
-	}
-	if !keepValue {
-		s.Do("DEL", key)
-	}
+// forget leaves a type undeclared.
+func forget(s *proctest.Conn, name string) {
+	s.Do("FUNCTION LOAD", pair(name, priceFirst))
+	s.Do(name+".SET", name+"{m}")
+	s.Do("FUNCTION DELETE", name)
+}
+
+const priceFirst, countFirst = "'price', 'count'", "'count', 'price'"
+
+// swapped returns the payload of an empty pair whose fields have the other order.
+func swapped(name string) string {
+	var w rdb.Writer
+	header := append([]byte{0, 1, 6, byte(len(name))}, name...)
+	w.Module(rdb.ModuleData{Name: "evald-raw", Fields: []rdb.ModuleField{{Tag: rdb.StringField, String: header}}})
+	return string(w.AddAttributes(rdb.NoAttributes().With(attribute.Layout, []byte(`{"":["count","price"]}`))))
 }
 
 // knowsLayout shows whether a server refuses the other order. The key has expired already, so nothing is stored.
-func knowsLayout(name string) func(*source, *proctest.Conn) string {
-	return func(s *source, c *proctest.Conn) string { return c.Try("RESTORE probe{m} 1", s.foreign[name], "ABSTTL") }
+func knowsLayout(name string) func(*proctest.Conn) string {
+	return func(c *proctest.Conn) string { return c.Try("RESTORE probe{m} 1", swapped(name), "ABSTTL") }
 }
 
 const protect = "redis.call('PEXPIREAT', KEYS[1], ARGV[1]) return redis.protect(KEYS[1])"
 
 func probes() map[attribute.ID]probe {
-	nothing := func(*source) {}
+	nothing := func(*proctest.Conn) {}
 	return map[attribute.ID]probe{
-		attribute.Expiry: {set: nothing, show: func(_ *source, c *proctest.Conn) string { // with Protection
+		attribute.Expiry: {set: nothing, show: func(c *proctest.Conn) string { // with Protection
 			return eachKey(func(k kind) string { return c.Try("PEXPIRETIME", k.key()) })
 		}},
 		attribute.Protection: {
-			set: func(s *source) {
+			set: func(s *proctest.Conn) {
 				for _, k := range kinds() {
 					s.Want("1", "EVAL", protect, "1", k.key(), future)
 				}
@@ -221,60 +215,62 @@ func probes() map[attribute.ID]probe {
 				s.Do("SET seq:{m} 1") // it only looks like a sequence
 				s.Do("HSET idempotent{m} print 1 state 2 token 3")
 			},
-			show: func(_ *source, c *proctest.Conn) string {
+			show: func(c *proctest.Conn) string {
 				marked := func(key string) string {
 					_, found := rdb.AttributesOf([]byte(c.Do("DUMP", key).Text)).Get(attribute.Protection)
 					return fmt.Sprint(found)
 				}
 				return eachKey(func(k kind) string { return marked(k.key()) }) + marked("invoices{m}") + marked("seq:{m}") + marked("idempotent{m}")
 			}},
-		attribute.Layout: {set: func(s *source) { s.forget("stranded", true) }, show: knowsLayout("stranded"), silent: true},
-		attribute.EarlierLayouts: {set: func(s *source) { s.forget("gone", false) }, show: knowsLayout("gone"), silent: true,
+		attribute.Layout: {set: func(s *proctest.Conn) { forget(s, "stranded") }, show: knowsLayout("stranded"), silent: true},
+		attribute.EarlierLayouts: {set: func(s *proctest.Conn) { forget(s, "gone"); s.Do("DEL gone{m}") }, show: knowsLayout("gone"), silent: true,
 			incidental: true},
-		attribute.ModuleParts: {set: func(s *source) { s.Do("NOTE.SET parts{m} abcdef", future) }, show: ask("NOTE.GET parts{m}")},
+		attribute.ModuleParts: {set: func(s *proctest.Conn) { s.Do("NOTE.SET parts{m} abcdef", future) }, show: ask("NOTE.GET parts{m}")},
 		attribute.Jobs: {
-			set: func(s *source) {
+			set: func(s *proctest.Conn) {
 				s.Do("FCALL remind 1 order{m}", future, "pay")
 				s.Do("FCALL remind 1 broken{m} 1 fail")
 				s.AwaitMatch("broken", "TRIGGER DEAD later LIST")
 			},
-			show: func(_ *source, c *proctest.Conn) string { return c.Try("TRIGGER JOBS later 0") + c.Try("TRIGGER DEAD later LIST") }},
-		attribute.CallIDs: {set: func(s *source) { s.Do("FCALL seq_block@first 1 calls{m} 1") },
+			show: func(c *proctest.Conn) string { return c.Try("TRIGGER JOBS later 0") + c.Try("TRIGGER DEAD later LIST") }},
+		attribute.CallIDs: {set: func(s *proctest.Conn) { s.Do("FCALL seq_block@first 1 calls{m} 1") },
 			show: ask("FCALL seq_block@first 1 calls{m} 1")},
 		attribute.Code: {set: nothing, show: ask("FCALL version 1 {m}")},
 		attribute.Owners: {
-			set: func(s *source) {
+			set: func(s *proctest.Conn) {
 				s.Do("TRIGGER OWNER jobs clerk")
 				s.Do("TRIGGER PAUSE tick")
 				s.Do("FUNCTION LOAD REPLACE", plain(3)) // a change of another library must keep them
 			},
-			show: func(_ *source, c *proctest.Conn) string {
+			show: func(c *proctest.Conn) string {
 				return fields(c.Do("TRIGGER LIST"), "name", "owner") + fmt.Sprint(strings.Count(fields(c.Do("TRIGGER LIST"), "state"), "paused"))
 			}},
-		attribute.Versions: {set: nothing, show: func(_ *source, c *proctest.Conn) string {
+		attribute.Versions: {set: nothing, show: func(c *proctest.Conn) string {
 			return fields(c.Do("FUNCTION VERSIONS plain WITHCODE"), "version", "current", "loaded", "before", "library_code")
 		}},
-		attribute.Indexes: {set: func(s *source) { s.Do("FT.CREATE products PREFIX 1 product: SCHEMA name TEXT") }, show: ask("FT._LIST")},
-		attribute.Scripts: {set: func(s *source) { s.Do("SCRIPT LOAD", "return 1") }, silent: true,
+		attribute.Indexes: {set: func(s *proctest.Conn) { s.Do("FT.CREATE products PREFIX 1 {m}product: SCHEMA name TEXT") }, show: ask("FT._LIST")},
+		attribute.Scripts: {set: func(s *proctest.Conn) { s.Do("SCRIPT LOAD", "return 1") }, silent: true,
 			show: ask("SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db")},
-		attribute.ScriptNames: {set: func(s *source) { s.Do("SCRIPT DEPLOY two", "return 2") },
-			show: func(_ *source, c *proctest.Conn) string { return fmt.Sprint(strings.Contains(c.Try("SCRIPT LIST"), "two")) }},
+		attribute.ScriptNames: {set: func(s *proctest.Conn) { s.Do("SCRIPT DEPLOY two", "return 2") },
+			show: func(c *proctest.Conn) string { return fmt.Sprint(strings.Contains(c.Try("SCRIPT LIST"), "two")) }},
 		attribute.TimeZones: {
-			set:  func(s *source) { s.Do("TZDATA LOAD", zonetest.Packed("2999a", map[string]time.Duration{"Asia/Tokyo": time.Hour})) },
-			show: func(_ *source, c *proctest.Conn) string { return c.Info("tzdata_version") }},
-		attribute.Users:      {set: nothing, show: ask("ACL USERS"), silent: true},
-		attribute.Parameters: {set: func(s *source) { s.Do("CONFIG SET shop.longest 9") }, show: ask("CONFIG GET shop.longest"), silent: true},
+			set: func(s *proctest.Conn) {
+				s.Do("TZDATA LOAD", zonetest.Packed("2999a", map[string]time.Duration{"Asia/Tokyo": time.Hour}))
+			},
+			show: func(c *proctest.Conn) string { return c.Info("tzdata_version") }},
+		attribute.Users: {set: nothing, show: ask("ACL USERS"), silent: true},
+		attribute.Parameters: {set: func(s *proctest.Conn) { s.Do("CONFIG SET shop.longest 9"); s.Try("CONFIG REWRITE") },
+			show: ask("CONFIG GET shop.longest"), silent: true},
 		attribute.Membership: {set: nothing, show: ask("CLUSTER MYSHARDID"), silent: true, incidental: true},
 		attribute.CatalogVersion: {set: nothing, silent: true, incidental: true,
-			show: func(_ *source, c *proctest.Conn) string { return reply.ParseInfo(c.Try("INFO cluster"))["catalog_version"] }},
+			show: func(c *proctest.Conn) string { return reply.ParseInfo(c.Try("INFO cluster"))["catalog_version"] }},
 	}
 }
 
 const clerk = "clerk on nopass +@all ~watched* ~order* ~broken* ~ticks*"
 
 // seed fills a server.
-func seed(c *proctest.Conn) *source {
-	s := &source{Conn: c, foreign: map[string]string{}}
+func seed(c *proctest.Conn) {
 	c.Do("ACL SETUSER " + clerk)
 	for _, code := range []string{shop, jobs, plain(1), plain(2)} {
 		c.Do("FUNCTION LOAD REPLACE", code)
@@ -284,7 +280,6 @@ func seed(c *proctest.Conn) *source {
 		run(k.write, k.key(), must(c))
 	}
 	for _, a := range attribute.All() {
-		probes()[a.ID].set(s)
+		probes()[a.ID].set(c)
 	}
-	return s
 }

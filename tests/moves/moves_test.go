@@ -49,13 +49,13 @@ type view struct {
 	attributes map[attribute.ID]string
 }
 
-func look(s *source, c *proctest.Conn) view {
+func look(c *proctest.Conn) view {
 	v := view{map[string]string{}, map[attribute.ID]string{}}
 	for _, k := range kinds() {
 		v.keys[k.name] = run("TYPE $; "+k.read, k.key(), c.Try)
 	}
 	for id, p := range probes() {
-		v.attributes[id] = p.show(s, c)
+		v.attributes[id] = p.show(c)
 	}
 	return v
 }
@@ -66,7 +66,7 @@ func TestEverythingThroughEveryRoute(t *testing.T) {
 			t.Parallel()
 			trip := &trip{T: t}
 			target := r.move(trip)
-			before, after := trip.before, look(trip.source, target)
+			before, after := trip.before, look(target)
 			for _, k := range kinds() {
 				if a, b := before.keys[k.name], after.keys[k.name]; a != b && !(k.onlyEvald && r.medium == attribute.Redis) {
 					t.Errorf("the key %s was %.300q, and is %.300q", k.name, a, b)
@@ -149,6 +149,7 @@ func TestEveryRouteIsKnown(t *testing.T) {
 		"cli/transfer/probe.go":                "it stores nothing",
 		"cli/migrate/preflight.go":             "the same",
 		"scripting/project/luatest/scratch.go": "DUMP and RESTORE, to a scratch server",
+		"cli/verify/races.go":                  "the same",
 		"server/console/change.go":             "DUMP and RESTORE, for Undo",
 		"server/subsystems.go":                 "it connects SAVE",
 		"engine/dump.go":                       "it makes the payloads of all routes",

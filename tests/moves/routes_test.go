@@ -27,19 +27,20 @@ type route struct {
 // A trip is one run of a route.
 type trip struct {
 	*testing.T
-	source *source
 	before view
 	said   string
 }
 
-func (t *trip) start(args ...string) *proctest.Node { return proctest.StartNode(t, evald(t.T), args...) }
+func (t *trip) start(args ...string) *proctest.Node {
+	return proctest.StartNode(t, evald(t.T), args...)
+}
 
 func (t *trip) run(args ...string) { t.said += proctest.Tool(t, evald(t.T), "", args...) }
 
 // fill seeds a server, and notes what it then shows.
 func (t *trip) fill(c *proctest.Conn) *proctest.Conn {
-	t.source = seed(c)
-	t.before = look(t.source, c)
+	seed(c)
+	t.before = look(c)
 	return c
 }
 
@@ -69,7 +70,7 @@ func byKey(send func(from, to *proctest.Conn, addr, key string)) func(*trip) *pr
 		from, to := t.two()
 		a, b := from.Dial(), to.Dial()
 		b.Do("FUNCTION RESTORE", a.Do("FUNCTION DUMP").Text)
-		for _, key := range a.Do("KEYS *").Items {
+		for _, key := range a.Do("KEYS *").Elems {
 			send(a, b, to.Addr, key.Text)
 		}
 		return b
@@ -127,7 +128,7 @@ func (t *trip) moveSlot(from, to *proctest.Conn) {
 	from.AwaitMatch("MOVED", "EXISTS {m}")
 }
 
-var withoutStore = []string{"--set", "appendonly=no", "--set", "save=3600 1", "--set", "dbfilename=dump.rdb"}
+var withoutStore = []string{"--set", "appendonly=no", "--set", "save="}
 
 func routes() []route {
 	return []route{
@@ -198,7 +199,7 @@ func routes() []route {
 			t.follow(to.Dial(), from.Addr)
 			return t.failOver(t.fill(from.Dial()), to.Dial())
 		}, files: []string{"server/internal/replication/replay.go", "server/redisrepl/encode.go", "server/redisrepl/patch.go",
-			"server/redisrepl/attributes.go"}},
+			"server/redisrepl/attributes.go", "server/internal/replication/downstream.go"}},
 		{name: "stream that Redis shares", medium: attribute.Link, move: func(t *trip) *proctest.Conn {
 			from, to := t.start(), t.start()
 			t.follow(to.Dial(), from.Addr)
@@ -241,7 +242,8 @@ func routes() []route {
 			cluster.Nodes[cluster.Leader(t)].Kill()
 			return cluster.DialLeader(t)
 		}},
-		{name: "slot move", medium: attribute.Store, files: []string{"cluster/shard/move/source.go", "server/internal/sharding/move.go"},
+		{name: "slot move", medium: attribute.Store,
+			files:  []string{"cluster/shard/move/source.go", "cluster/shard/move/target.go", "server/internal/sharding/move.go"},
 			except: []attribute.ID{attribute.Membership, attribute.Layout, attribute.EarlierLayouts}, // shard 0 keeps them for all
 			move: func(t *trip) *proctest.Conn {
 				first, second := t.shards()
@@ -251,8 +253,8 @@ func routes() []route {
 		{name: "restart of shards", medium: attribute.Store, move: func(t *trip) *proctest.Conn {
 			s := proctest.StartShards(t, evald(t.T), 1, 1)
 			t.fill(s.DialLeader(t, 0))
-			s.Machines[0].Signal(os.Interrupt)
-			<-s.Machines[0].Done
+			s.Nodes[0].Signal(os.Interrupt)
+			<-s.Nodes[0].Done
 			s.Start(t, 0)
 			s.AwaitWhole(t)
 			return s.DialLeader(t, 0)
