@@ -156,6 +156,9 @@ type ModuleValue struct {
 // Key returns the key that was opened, or nil for a value without one.
 func (m *ModuleValue) Key() []byte { return m.v.key }
 
+// NameKey sets what Key returns for a value that is in no keyspace, so that a codec can save it with its key's name.
+func (m *ModuleValue) NameKey(key []byte) { m.v.key = key }
+
 // NewModuleValue returns an empty value without a key, to be filled and passed to SetModule. t must be valid.
 func NewModuleValue(t ModuleType) *ModuleValue {
 	return &ModuleValue{o: newModuleObject(t.appendHeader(nil))}

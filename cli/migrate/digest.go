@@ -97,7 +97,7 @@ func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (st
 
 // resave passes a module's value through its codec, which gives equal values the same payload, such as by sorting their members.
 // lossless says whether the result has the same fields, in any order. Another version may have other fields, and counts as lossless.
-func resave(codec engine.ModuleCodec, payload []byte) (saved []byte, lossless bool, err error) {
+func resave(codec engine.ModuleCodec, key string, payload []byte) (saved []byte, lossless bool, err error) {
 	noYield := func(int) {}
 	before, err := rdb.DecodeLazily(payload, nil, noYield)
 	if err != nil {
@@ -107,6 +107,7 @@ func resave(codec engine.ModuleCodec, payload []byte) (saved []byte, lossless bo
 	if err != nil {
 		return nil, false, err
 	}
+	value.NameKey([]byte(key))
 	out := rdb.Writer{NoCompression: true}
 	if err := codec.Write(value, &out, noYield); err != nil {
 		return nil, false, err

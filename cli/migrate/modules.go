@@ -229,10 +229,10 @@ func (r *report) checkPort(key string, payload []byte) (decided bool) {
 	case err != nil:
 		return false
 	case newest < 0:
-		r.namedRisk(riskMissingType, true, "the type %s of library %q has no rdb callbacks, so the target cannot load keys such as %.80q",
+		r.risk(riskMissingType, true, "the type %s of library %q has no rdb callbacks, so the target cannot load keys such as %.80q",
 			name, t["library"], key)
 	case newest < version:
-		r.namedRisk(riskMissingType, true,
+		r.risk(riskMissingType, true,
 			"the type %s of library %q loads version %d at most, and keys such as %.80q have version %d: raise rdb.version",
 			name, t["library"], newest, key, version)
 	default:

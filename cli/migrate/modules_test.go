@@ -43,9 +43,33 @@ func TestResave(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		saved, lossless, err := resave(codecs["some-type"], tt.payload)
+		saved, lossless, err := resave(codecs["some-type"], "k", tt.payload)
 		if err != nil || !slices.Equal(saved, setPayload(1, "a", "b")) || lossless != tt.lossless {
 			t.Errorf("%q through %s: %q, lossless %v, %v; want lossless %v", tt.payload, tt.item, saved, lossless, err, tt.lossless)
+		}
+	}
+}
+
+func TestPortThatSavesItsKey(t *testing.T) {
+	source := strings.NewReplacer("for _, item in", "write('k') for _, item in", "for _ = 1, 2", "read('s') for _ = 1, 2", "ITEM", "item:lower()").
+		Replace(setPort)
+	codecs, err := scripting.LibraryCodecs(new(rdb.Writer).Functions(slices.Values([][]byte{[]byte(source)})), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		item     string
+		accepted Risk
+		passes   bool
+	}{{"b", noRisk, true}, {"B", riskLibraries, false}, {"B", riskLossyPort, true}} {
+		l := newLab()
+		l.Accept = []Risk{tt.accepted}
+		v := &verifier{Migration: &l.Migration, codecs: codecs, deployed: map[string]bool{"some-type": true}, lossy: map[string]string{}}
+		if _, err := v.digest("name", setPayload(1, "name", tt.item, "a"), 0, 0); err != nil {
+			t.Fatal(err)
+		}
+		if err := v.checkPorts(); (err == nil) != tt.passes {
+			t.Errorf("%+v: %v\n%s", tt, err, &l.output)
 		}
 	}
 }

@@ -89,12 +89,6 @@ func (r *report) warning(found bool, format string, args ...any) {
 	}
 }
 
-// risk is a problem that the user may accept.
-func (r *report) risk(found bool, format string, args ...any) {
-	r.warning(found && r.Force, format, args...)
-	r.problem(found && !r.Force, format+" (--force continues)", args...)
-}
-
 // preflight prints the report. linked says that To is a replica of From already.
 func (m *Migration) preflight(linked bool) (err error) {
 	r := &report{Migration: m}
@@ -131,7 +125,7 @@ func (m *Migration) preflight(linked bool) (err error) {
 func (r *report) checkOmissions(linked bool) error {
 	list, err := r.omissions(linked, true)
 	for _, o := range list {
-		r.namedRisk(o.risk, true, "not moved: %s", o.text)
+		r.risk(o.risk, true, "not moved: %s", o.text)
 	}
 	if r.CheckOnly {
 		r.say(neverMoved)
@@ -150,15 +144,15 @@ func (r *report) checkSettings() {
 	}
 	const tlsMismatch = "tls-replication is %s on %s, which does not match the URL of %s"
 	tls := func(v survey) string { return cmp.Or(v.config["tls-replication"], "no") }
-	r.namedRisk(riskTLS, (tls(to) == "yes") != r.From.TLS && r.LinkAddr == r.From.Addr, tlsMismatch, tls(to), r.To.Addr, r.From.Addr)
-	r.namedRisk(riskTLS, r.Cutover && tls(from) != tls(to), "tls-replication must be equal on both servers for the cutover")
+	r.risk(riskTLS, (tls(to) == "yes") != r.From.TLS && r.LinkAddr == r.From.Addr, tlsMismatch, tls(to), r.To.Addr, r.From.Addr)
+	r.risk(riskTLS, r.Cutover && tls(from) != tls(to), "tls-replication must be equal on both servers for the cutover")
 	r.problem(r.Cutover && from.config["replica-read-only"] == "no" && from.info["evald_version"] == "",
 		"replica-read-only is no on the source, so it would accept writes after the cutover")
 	r.warning(from.config.number("repl-backlog-size") < advisedBacklog,
 		"repl-backlog-size is %s on the source: after more writes than that, an interrupted link needs a full sync",
 		from.config["repl-backlog-size"])
 	skew := (from.clock - to.clock).Abs().Round(time.Millisecond)
-	r.namedRisk(riskClockSkew, skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
+	r.risk(riskClockSkew, skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
 }
 
 func (r *report) checkCapacity(linked bool) error {
@@ -186,7 +180,7 @@ func (r *report) checkMemory() {
 	from, to := r.from, r.to
 	limit := cmp.Or(to.config.number("maxmemory"), to.info.number("total_system_memory"))
 	size := from.info.number("used_memory_dataset")
-	r.namedRisk(riskMemory, limit > 0 && size > limit, "the source has %d bytes of data, and the target has memory for %d", size, limit)
+	r.risk(riskMemory, limit > 0 && size > limit, "the source has %d bytes of data, and the target has memory for %d", size, limit)
 }
 
 // checkCommands looks up on the target what the source's clients have called.
@@ -205,7 +199,7 @@ func (r *report) checkCommands() error {
 		if spec := here.Array()[i].Array(); len(spec) > 2 && there.Array()[i].IsNull() {
 			const format = "clients have called %q, which the target lacks; if they no longer do, run CONFIG RESETSTAT on the source"
 			writes := slices.Contains(texts(spec[2]), "write")
-			r.namedRisk(riskMissingCommand, writes, format, request[i+2])
+			r.risk(riskMissingCommand, writes, format, request[i+2])
 			r.warning(!writes, format, request[i+2])
 		}
 	}
@@ -216,12 +210,12 @@ func (r *report) checkAccess() error {
 	from, err := r.From.users()
 	to, failed := r.To.users()
 	open := func(rules []string) bool { return slices.Contains(rules, "on") && slices.Contains(rules, "nopass") }
-	r.namedRisk(riskNoLogin, err == nil && !open(from["default"]) && open(to["default"]), "the source needs a login, and the target does not")
+	r.risk(riskNoLogin, err == nil && !open(from["default"]) && open(to["default"]), "the source needs a login, and the target does not")
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		r.warning(err == nil && from[name] == nil, "user %q exists only on the target: delete it there if it was revoked", name)
 	}
 	sentinels, _ := r.From.do("PUBSUB", "CHANNELS", "__sentinel__:hello")
-	r.namedRisk(riskSentinel, r.Cutover && len(sentinels.Array()) > 0,
+	r.risk(riskSentinel, r.Cutover && len(sentinels.Array()) > 0,
 		"a Sentinel watches the source and would undo the cutover: run SENTINEL REMOVE")
 	return cmp.Or(err, failed)
 }
@@ -270,7 +264,7 @@ func (r *report) offer(key, typeName string) error {
 	if _, _, isModule := rdb.ModuleType(payload.Bytes()); isModule && r.to.isEvald() && r.to.declaredType(typeName) == nil {
 		advice = ". Deploy a module that declares this type"
 	}
-	r.namedRisk(riskMissingType, !replica, "the target refuses key %.80q of type %s: %v%s", key, typeName, err, advice)
+	r.risk(riskMissingType, !replica, "the target refuses key %.80q of type %s: %v%s", key, typeName, err, advice)
 	return nil
 }
 

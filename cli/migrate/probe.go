@@ -51,7 +51,7 @@ func (r *report) checkPermissions(up bool) error {
 		case r.Cutover:
 			r.problem(true, format, need.server.Addr, need.name, "the cutover", err)
 		default:
-			r.namedRisk(riskPermissions, true, format, need.server.Addr, need.name, "the cutover", err)
+			r.risk(riskPermissions, true, format, need.server.Addr, need.name, "the cutover", err)
 		}
 	}
 	return nil

@@ -47,8 +47,8 @@ func ParseRisks(values []string) (risks []Risk, _ error) {
 	return risks, nil
 }
 
-// namedRisk reports a problem, or a warning if the operator has accepted it. With noRisk it is always a warning.
-func (r *report) namedRisk(name Risk, found bool, format string, args ...any) {
+// risk reports a problem, or a warning if the operator has accepted it. With noRisk it is always a warning.
+func (r *report) risk(name Risk, found bool, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	switch {
 	case name == noRisk:

@@ -224,7 +224,7 @@ func (v *verifier) libraries() error {
 	maps.Copy(both, l.to)
 	r := report{Migration: v.Migration}
 	for _, name := range slices.Sorted(maps.Keys(both)) {
-		r.risk(l.from[name] != l.to[name], "library %q is missing or different on one side", name)
+		r.risk(riskLibraries, l.from[name] != l.to[name], "library %q is missing or different on one side", name)
 	}
 	if r.problems > 0 {
 		return errors.New("the libraries differ. Redis does not get those that use evald's extensions")
@@ -274,7 +274,7 @@ func (v *verifier) digest(key string, payload []byte, at, now int64) (string, er
 	if !v.deployed[name] || v.codecs[name].Read == nil || at > 0 && at <= now {
 		return digest(v.codecs, payload, at, now)
 	}
-	saved, lossless, err := resave(v.codecs[name], payload)
+	saved, lossless, err := resave(v.codecs[name], key, payload)
 	if _, known := v.lossy[name]; err == nil && !lossless && !known {
 		v.lossy[name] = key
 	}
@@ -287,7 +287,7 @@ func (v *verifier) checkPorts() error {
 	r.warning(v.lateBy > 0, "keys expire up to %v later on evald, such as %.80q. That is expected if the C module replicates relative times, "+
 		"and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
 	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {
-		r.risk(true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
+		r.risk(riskLossyPort, true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
 	}
 	if r.problems > 0 {
 		return errors.New("a module on evald loses or changes a part of its values")
