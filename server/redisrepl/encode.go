@@ -180,6 +180,8 @@ func (e *Encoder) whole(c *engine.Change) {
 		e.begin("UNLINK", 1).bytes(c.Key)
 		c.EachName(func(name []byte) bool { return e.put(c, name) })
 		e.expiry(c)
+	case t == engine.TypeStream && hasBoundary(c.Stream()):
+		e.streamByEntries(c)
 	case t == engine.TypeStream && (c.Stream().HasReleased() || c.Stream().Idempotent()):
 		payload := c.Dump(e.Attributes)
 		e.restore(c, must(e.converter.Convert(payload, rdb.Valkey))) // which every Redis reads too

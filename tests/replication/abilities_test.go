@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -82,5 +83,41 @@ func TestFullSyncWithABoundaryField(t *testing.T) {
 			own.Do("XDEL x 1")
 		}
 		replica.Await(own.Try("XRANGE x - +"), "XRANGE x - +")
+	}, redistest.Peers...)
+}
+
+func TestStreamWithABoundaryField(t *testing.T) {
+	withPeers(t, func(t *testing.T, peer redistest.Peer) {
+		t.Parallel()
+		own, replica, other := startEvald(t), startPeer(t, peer), startEvald(t)
+		for _, n := range []*node{replica, other} {
+			n.replicaOf(own.Addr)
+			catchUp(own, n)
+		}
+		own.Do("XADD x 1 f", strings.Repeat("x", 16378))
+		own.Do("XADD x 2 f v")
+		own.Do("XADD x 3 f v")
+		own.Do("XGROUP CREATE x g 0")
+		own.Do("XREADGROUP GROUP g c STREAMS x >")
+		own.Do("XDEL x 3")
+		own.Do("EXPIRE x 999")
+		own.Do("COPY x copy")
+		if peer == redistest.Redis88 {
+			own.Do("XADD x IDMP producer 1 * f v")
+			own.Do("COPY x idempotent")
+		}
+		for _, n := range []*node{replica, other} {
+			catchUp(own, n)
+			for _, key := range []string{"x", "copy", "idempotent"} {
+				for _, read := range []string{"XRANGE %s - +", "XREVRANGE %s + -", "XPENDING %s g", "PEXPIRETIME %s"} {
+					read = fmt.Sprintf(read, key)
+					if own.Try("EXISTS", key) == "1" {
+						n.Want(own.Try(read), read)
+					}
+				}
+			}
+			n.AwaitMatch("last-generated-id 3-0 max-deleted-entry-id 3-0 entries-added 3 ", "XINFO STREAM copy")
+		}
+		replica.expectInfo("unexpected_error_replies", "0")
 	}, redistest.Peers...)
 }
