@@ -26,7 +26,7 @@ test('fields expire unread, also in copies and under a new name', function()
   for i = 1, 150 do redis.call('EXHASH.SET', 'h', i, 'v', 'PX', 100) end
   redis.call('EXHASH.SET', 'h', 'last', 'v', 'PX', 200)
   redis.call('COPY', 'h', 'copied')
-  redis.call('RESTORE', 'restored', 0, redis.call('DUMP', 'h'), 'NOATTRIBUTES')
+  redis.call('RESTORE', 'restored', 0, redis.call('DUMP', 'h'))
   redis.call('RENAME', 'h', 'renamed')
   clock.advance(199)
   expect(redis.call('DBSIZE')).equals(3)

@@ -53,7 +53,7 @@ func accountsIn(t *testing.T, path string) (n, sum int) {
 			t.Fatal(err)
 		}
 		if text, _ := rdb.DecodeString(e.Payload); strings.HasPrefix(string(e.Key), "account") {
-			value, _ := strconv.Atoi(string(text))
+			value, _ := strconv.Atoi(string(text.String))
 			n, sum = n+1, sum+value
 		}
 	}

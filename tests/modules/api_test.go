@@ -165,7 +165,7 @@ func TestBadUseChangesNothing(t *testing.T) {
 		}
 	}
 	c.Want("nil", "LAB k 'v.n = 13'")
-	c.Want("ERR Bad data format...too long", "RESTORE k 0", c.Try("DUMP k"), "REPLACE")
+	c.Want("ERR Bad data format...too long", "RESTORE k 0", c.Try("DUMP k"), "REPLACE", "NOATTRIBUTES")
 	c.Want("...ReJSON-RL already exists", "FUNCTION LOAD", "#!lua name=j\nredis.register_module{}.type{name = 'ReJSON-RL'}")
 	c.Want("...lab-value already exists", "FUNCTION LOAD", "#!lua name=j\nredis.register_module{}.type{name = 'lab-value'}")
 	c.play(`CONFIG SET script-max-memory 1gb maxmemory 50mb => OK

@@ -125,7 +125,7 @@ func TestCallbacksStreamAndArePreempted(t *testing.T) {
 	for _, command := range []string{"DUMP", "RESTORE"} {
 		args, before := []string{command, "k"}, c.Number("turns_beside_scripts")
 		if payload != "" {
-			args = []string{command, "copy", "0", payload}
+			args = []string{command, "copy", "0", payload, "NOATTRIBUTES"}
 		}
 		got, _ := c.besidePings(args...)
 		if c.Number("turns_beside_scripts") == before || payload == "" && len(got) < 12e6 || payload != "" && got != "OK" {
@@ -136,7 +136,7 @@ func TestCallbacksStreamAndArePreempted(t *testing.T) {
 	c.Want("OK", "CONFIG SET script-max-runtime 5")
 	c.Want("...script-max-runtime...", "EVAL", "while true do pcall(redis.call, 'DUMP', 'k') end", "0")
 	c.Want("4", "WORDY k 4")
-	c.Want("OK", "RESTORE small 0", c.Try("DUMP k"))
+	c.Want("OK", "RESTORE small 0", c.Try("DUMP k"), "NOATTRIBUTES")
 }
 
 // Released programs may read the fields in the result of Decode.

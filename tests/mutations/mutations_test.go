@@ -97,10 +97,10 @@ func TestMutations(t *testing.T) {
 	}
 }
 
-// runMutant runs the mutation's test with the mutated source. The scaling sweep builds with -cover, which ignores an overlay, so it gets
-// a copy of the checkout.
+// runMutant runs the mutation's test with the mutated source. An overlay reaches neither the scaling sweep, which builds with -cover, nor
+// the servers of tests/moves. So these get a copy of the checkout.
 func (m mutation) runMutant(t *testing.T, source string) (outcome string, output []byte) {
-	if m.pkg != "tests/sweep" {
+	if m.pkg != "tests/sweep" && m.pkg != "tests/moves" {
 		return m.run(t, root, "-count=1", "-overlay", m.overlay(t, source))
 	}
 	dir := t.TempDir()
