@@ -114,7 +114,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		return a.rehearse(dir, primaries, changed, scripts)
 	}
 	if len(changed) > 0 {
-		if err := a.deployLibraries(dir, primaries, changed, hold); err != nil {
+		if err := a.deployLibraries(dir, primaries, changed, !history, hold); err != nil {
 			return err
 		}
 		if s := primaries[0]; !s.redis && !history {
@@ -133,8 +133,8 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 }
 
 // deployLibraries loads libraries into every primary, and reports it. hold ends the time in which the command can be interrupted.
-func (a *App) deployLibraries(dir string, primaries []*deployTarget, changed []project.File, hold func() bool) error {
-	err := a.prepare(primaries, changed)
+func (a *App) deployLibraries(dir string, primaries []*deployTarget, changed []project.File, own bool, hold func() bool) error {
+	err := a.prepare(primaries, changed, own)
 	if !hold() {
 		err = errInterrupted
 	}

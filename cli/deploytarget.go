@@ -169,14 +169,14 @@ func isStandalone(conn *respclient.Client) bool {
 }
 
 // prepare sends the libraries to every primary, in a transaction that is yet to run. So a primary that is out of reach, or
-// refuses the user, is found before anything changes.
-func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
+// refuses the user, is found before anything changes. own says that the code is this user's, and not an earlier version from the server.
+func (a *App) prepare(primaries []*deployTarget, libs []project.File, own bool) error {
 	var sources []string
 	for _, lib := range libs {
 		sources = append(sources, lib.Source)
 	}
 	payload := string(a.RDB.DumpCode(sources))
-	if first := primaries[0]; !first.redis {
+	if first := primaries[0]; own && !first.redis {
 		payload = remote.Deployment(runOn(first.conn), sources)
 	}
 	for _, s := range primaries {

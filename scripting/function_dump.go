@@ -4,12 +4,14 @@ package scripting
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/namedrow"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // functionDump adds only rows of libraries that Redis could not load anyway, so they cost no reader.
@@ -108,7 +110,12 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 		if l.Deploys {
 			ld.libs.journal.loaded = names
 		}
-		return append(changed, names...), ld.takeRows(l.Rows)
+		if c.KS.Replaying { // a primary that knows their owners sends them later in the unit
+			for _, name := range names {
+				ld.libs.journal.owners = append(ld.libs.journal.owners, rdb.Row{Name: ownerRow(name), Value: []byte(trigger.UnknownOwner)})
+			}
+		}
+		return append(changed, names...), ld.takeRows(l.Rows, names)
 	})
 	var taken errLibraryExists
 	if errors.As(err, &taken) {
@@ -120,13 +127,15 @@ func (ld *loader) functionRestore(c *command.Ctx) error {
 	return nil
 }
 
-// takeRows applies the attributes of libraries within an edit, after their code.
-func (ld *loader) takeRows(rows []rdb.Row) error {
+func ownerRow(library string) []byte { return append([]byte{namedrow.Trigger}, library...) }
+
+// takeRows applies the attributes of libraries within an edit, after the code of the restored ones.
+func (ld *loader) takeRows(rows []rdb.Row, restored []string) error {
 	hadNone := map[string]bool{}
 	for _, row := range rows {
 		switch attribute.ID(row.Name[0]) {
 		case attribute.Owners:
-			ld.libs.journal.owners = append(ld.libs.journal.owners, row)
+			ld.takeOwner(row, restored)
 		case attribute.Versions:
 			if err := ld.takeVersion(row, hadNone); err != nil {
 				return command.Error("ERR failed loading functions: " + err.Error())
@@ -138,11 +147,20 @@ func (ld *loader) takeRows(rows []rdb.Row) error {
 	return nil
 }
 
+// takeOwner keeps a row for adoptOwners. With another owner, a library loses its versions here: a rollback would run them as that user.
+func (ld *loader) takeOwner(row rdb.Row, restored []string) {
+	ld.libs.journal.owners = append(ld.libs.journal.owners, row)
+	name := string(row.Name[1:])
+	if slices.Contains(restored, name) && ld.opt.Triggers != nil && !ld.opt.KS.Replaying && ld.opt.Triggers.BringsOwner(name, row.Value) {
+		ld.libs.setVersions(name, nil)
+	}
+}
+
 // takeVersion leaves out the versions of loadmodule files. A library that has versions here keeps these instead, so that a rollback
 // undoes the import. Only a primary overrules them.
 func (ld *loader) takeVersion(row rdb.Row, hadNone map[string]bool) error {
-	name, _, err := splitVersion(row.Name)
-	if err != nil {
+	name, number, err := splitVersion(row.Name)
+	if err != nil || number < 1 || number > math.MaxInt32 {
 		return errBadVersion
 	}
 	if _, seen := hadNone[name]; !seen {
@@ -158,8 +176,8 @@ func (ld *loader) takeVersion(row rdb.Row, hadNone map[string]bool) error {
 	if err := ld.opt.KS.Rows(versionRows).LoadRow(row.Name, row.Value); err != nil {
 		return err
 	}
-	_, number, _ := splitVersion(row.Name)
-	if declared, _, _ := parseLibrary(ld.libs.numbered(name, number).source); declared != name { // a rollback would replace that one
+	declared, _, _ := parseLibrary(ld.libs.numbered(name, number).source)
+	if declared != name { // a rollback would replace that one
 		return errBadVersion
 	}
 	return nil
@@ -171,7 +189,9 @@ func (ld *loader) adoptOwners() error {
 		if ld.opt.Triggers == nil {
 			break
 		}
-		if err := ld.opt.Triggers.Adopt(string(row.Name[1:]), row.Value); err != nil {
+		name := string(row.Name[1:])
+		old, edited := ld.libs.journal.libraries[name]
+		if err := ld.opt.Triggers.Adopt(name, row.Value, !edited || old.text() == ld.libs.byName[name].text()); err != nil {
 			return err
 		}
 	}

@@ -101,7 +101,7 @@ func (r *Runtime) LoadLibraries(sources []string, rows ...rdb.Row) error {
 		if err != nil {
 			return nil, err
 		}
-		return names, r.loader.takeRows(rows)
+		return names, r.loader.takeRows(rows, names)
 	})
 }
 

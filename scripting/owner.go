@@ -47,6 +47,12 @@ func (cs *callbacks) RunsAsOwner(library string) bool {
 	return lib != nil && len(lib.ownerFunctions()) > 0
 }
 
+// FromFile implements trigger.Code.
+func (cs *callbacks) FromFile(library string) bool {
+	lib := cs.libs.byName[library]
+	return lib != nil && lib.fromFile()
+}
+
 // Waiting implements trigger.Code.
 func (cs *callbacks) Waiting(libraries []string) (names []string) {
 	for queue := slices.Clone(libraries); len(queue) > 0; queue = queue[1:] {

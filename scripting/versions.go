@@ -340,7 +340,7 @@ func (s *versionSource) LoadRow(name, value []byte) error {
 	}
 	var n [3]int64
 	for i, f := range fields {
-		if n[i], err = strconv.ParseInt(f, 10, 64); err != nil {
+		if n[i], err = strconv.ParseInt(f, 10, 60); err != nil { // later versions count on from these
 			return errBadVersion
 		}
 	}

@@ -53,6 +53,7 @@ func TestAPIGuide(t *testing.T) {
 	run("evald export --addr 127.0.0.1:6379 --rdb all.rdb", "all.rdb: 2 keys")
 	run(`sed -i.old "s/'run-as-owner'/'check-keys'/" credits/credits.lua && evald deploy credits --to 127.0.0.1:6379`, "version 2")
 	run("evald deploy credits --to 127.0.0.1:6379 --rollback", unowned)
-	run("evald cli FUNCTION FLUSH && evald import --replace --to 127.0.0.1:6379 all.rdb", unowned)
 	run("evald cli FCALL spend 1 'credits:{acme}' 1", "has no owner yet")
+	run("evald cli FUNCTION FLUSH && evald import --replace --to 127.0.0.1:6379 all.rdb", "1 function libraries written")
+	run("evald cli --csv FUNCTION LIST LOADED", `"owner","ledger"`)
 }

@@ -32,6 +32,7 @@ type importServer struct {
 	t    *testing.T
 	addr string
 	conn *respclient.Client
+	old  bool // its proxy shows a release that takes no attributes
 }
 
 func startImportServer(t *testing.T) importServer {
@@ -47,7 +48,7 @@ func startImportServer(t *testing.T) importServer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	return importServer{t, addr, conn}
+	return importServer{t: t, addr: addr, conn: conn}
 }
 
 func (s importServer) do(args ...string) string {
@@ -83,6 +84,8 @@ func (s importServer) refusing(refusal func(args []string) string) string {
 				fmt.Fprintf(conn, "-%s\r\n", text)
 			} else if v, err := behind.Do(args...); err != nil {
 				fmt.Fprintf(conn, "-%s\r\n", err)
+			} else if s.old && args[0] == "INFO" {
+				resp.NewWriter(conn).WriteString(strings.Replace(v.String(), "key_attributes:1", "", 1))
 			} else if resp.NewWriter(conn).WriteValue(v) != nil {
 				return
 			}
@@ -157,9 +160,12 @@ func TestImportIntoServerThatLacksTypes(t *testing.T) {
 				"--skip-unsupported|nothing was written", `skipping key "ts0"|skipping key "ts19"|skipping key "h"|21 unsupported keys`, "24"},
 			"library": {lacksLibrary, "refused the function libraries|--skip-unsupported|0 keys were written",
 				`skipping library next|skipping key "n"|1 unsupported keys skipped, 1 unsupported function libraries`, "44"},
+			// The value waits for its library in evald's own form.
+			"library of a current release": {lacksLibrary, "refused the function libraries", "skipping library next|45 keys", "45"},
 		} {
 			t.Run(name+"/"+target, func(t *testing.T) {
 				dst := startImportServer(t)
+				dst.old = target == "library"
 				args := []string{"import", "--to", dst.refusing(c.refusal), from}
 				if c.refused != "" {
 					run(t, false, c.refused, args...)

@@ -16,17 +16,24 @@ import (
 	"github.com/evald/evald/internal/wire/respclient"
 )
 
+func (v *inventory) medium() attribute.Medium {
+	if remote.KeepsAttributes(reply.Info(v.from.info)) && remote.KeepsAttributes(reply.Info(v.to.info)) {
+		return attribute.Link
+	}
+	return attribute.Redis
+}
+
 // attributes names those that no other part of the inventory explains.
 func (v *inventory) attributes() {
 	if !v.from.isEvald() {
 		return
 	}
-	medium, held := attribute.Redis, remote.Holdings{}
-	if remote.KeepsAttributes(reply.Info(v.from.info)) && remote.KeepsAttributes(reply.Info(v.to.info)) {
-		medium = attribute.Link
-	}
+	held := remote.Holdings{}
 	held.Ask(v.From.do)
-	for _, text := range held.Without(attribute.Jobs, attribute.CallIDs, attribute.Owners, attribute.Versions).Lost(medium) {
+	if v.to.isEvald() { // 0.8.0 sends a replica its own form too
+		delete(held, attribute.ModuleParts)
+	}
+	for _, text := range held.Without(attribute.Jobs, attribute.CallIDs, attribute.Owners, attribute.Versions).Lost(v.medium()) {
 		v.add(true, noRisk, "%s", text)
 	}
 }

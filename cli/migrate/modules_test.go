@@ -51,7 +51,8 @@ func TestResave(t *testing.T) {
 }
 
 func TestPortThatSavesItsKey(t *testing.T) {
-	source := strings.NewReplacer("for _, item in", "write('k') for _, item in", "for _ = 1, 2", "read('s') for _ = 1, 2", "ITEM", "item:lower()").
+	source := strings.NewReplacer("for _, item in", "write('k') for _, item in", "for _ = 1, 2", "read('s') for _ = 1, 2",
+		"ITEM", "item:lower()").
 		Replace(setPort)
 	codecs, err := scripting.LibraryCodecs(new(rdb.Writer).Functions(slices.Values([][]byte{[]byte(source)})), nil)
 	if err != nil {

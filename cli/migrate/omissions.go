@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/respclient"
 	"github.com/evald/evald/scripting"
@@ -133,7 +134,8 @@ func (v *inventory) code() error {
 		}
 	}
 	slices.Sort(older)
-	v.add(len(older) > 0, noRisk, "earlier versions of the libraries %q, which FUNCTION ROLLBACK needs", older)
+	v.add(len(older) > 0 && (v.linked || !v.medium().Holds(attribute.Versions)), noRisk,
+		"earlier versions of the libraries %q, which FUNCTION ROLLBACK needs", older)
 	if v.to.isEvald() {
 		return nil
 	}
@@ -159,7 +161,8 @@ func (v *inventory) callbacks() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		a, b := from[name], to[name]
-		v.add(a.state != "" && a.state != "paused" && b.state == "paused", noRisk, "%q is paused only on the target: see TRIGGER RESUME", name)
+		v.add(a.state != "" && a.state != "paused" && b.state == "paused", noRisk,
+			"%q is paused only on the target: see TRIGGER RESUME", name)
 		v.add(a.owner == "default" && b.owner != "" && b.owner != a.owner, noRisk,
 			"%q runs as user default on the source and as %q on the target: see TRIGGER OWNER", name, b.owner)
 	}

@@ -186,10 +186,10 @@ func (r *report) checkMemory() {
 // checkCommands looks up on the target what the source's clients have called.
 func (r *report) checkCommands() error {
 	request, replicated := []string{"COMMAND", "INFO", "ping"}, r.replicatedCommands()
+	ours := []string{"ft._list", "trigger|list", "script|list", "function|versions", "client|no-touch"} // this tool calls these
 	for _, field := range slices.Sorted(maps.Keys(r.from.info)) {
 		name, ok := strings.CutPrefix(field, "cmdstat_")
-		ours := slices.Contains([]string{"ft._list", "trigger|list", "script|list", "function|versions"}, name) // the preflight calls these
-		if ok && !ours && !replicated[name] && !strings.HasPrefix(r.from.info[field], "calls=0,") {
+		if ok && !slices.Contains(ours, name) && !replicated[name] && !strings.HasPrefix(r.from.info[field], "calls=0,") {
 			request = append(request, name)
 		}
 	}

@@ -20,13 +20,19 @@ import (
 	"github.com/evald/evald/scripting/trigger"
 )
 
-// mediumOf returns the most that an import can give to a server. One that refuses INFO counts as a current evald: any other then refuses
-// the attributes of libraries, and ignores those of keys.
-func mediumOf(c *respclient.Client) attribute.Medium {
+// A receiver is what the target of an import can take.
+type receiver struct {
+	takes    attribute.Medium
+	oldEvald bool
+}
+
+// receiverOf asks a server. One that refuses INFO counts as a current evald: any other then refuses the attributes of libraries, and
+// ignores those of keys.
+func receiverOf(c *respclient.Client) receiver {
 	if info, err := remote.ReadInfo(c, "server"); err == nil && !remote.KeepsAttributes(info) {
-		return attribute.Redis
+		return receiver{attribute.Redis, info["evald_version"] != ""}
 	}
-	return attribute.File
+	return receiver{takes: attribute.File}
 }
 
 // medium returns the most that the dataset gives, once it has its snapshots.
@@ -54,7 +60,8 @@ func (d *dataset) holdings() remote.Holdings {
 // nameLost warns of what a copy leaves behind. One that is not whole has neither libraries nor jobs.
 func nameLost(w io.Writer, held remote.Holdings, medium attribute.Medium, whole bool) {
 	if !whole {
-		held, medium = held.Without(attribute.Owners, attribute.Versions, attribute.ScriptNames, attribute.TimeZones), min(medium, attribute.Payload)
+		held = held.Without(attribute.Owners, attribute.Versions, attribute.ScriptNames, attribute.TimeZones)
+		medium = min(medium, attribute.Payload)
 	}
 	for _, text := range held.Lost(medium) {
 		fmt.Fprintln(w, "warning: not copied:", text)
@@ -105,16 +112,26 @@ func (k *keyCheck) sendsJobs() bool {
 	return k.medium.Holds(attribute.Jobs) && k.wantsLibraries() && !k.ForReplay
 }
 
-// mayRestoreJobs fails if the target would refuse the jobs that come last.
-func (k *keyCheck) mayRestoreJobs(t *target) error {
-	if !k.sendsJobs() || k.held[attribute.Jobs].Count == 0 {
+// checkPermissions fails before the first write if the user could not keep the imported triggers from firing, or could not send the jobs.
+func (k *keyCheck) checkPermissions(t *target) error {
+	denied := func(args ...string) error {
+		var refusal respclient.Error
+		if _, err := t.c.Do(args...); errors.As(err, &refusal) && strings.HasPrefix(string(refusal), "NOPERM") {
+			return err
+		}
 		return nil
 	}
-	var refusal respclient.Error
-	if _, err := t.c.Do("TRIGGER", "RESTORE", "", "", ""); errors.As(err, &refusal) && strings.HasPrefix(string(refusal), "NOPERM") {
-		return fmt.Errorf("the source has waiting jobs or dead letters, which %s must accept: %w", t.addr, err)
+	if k.wantsLibraries() && k.held[attribute.Owners].Names != nil {
+		if err := denied("CLIENT", "TRIGGERS", "OFF"); err != nil {
+			return fmt.Errorf("the source has triggers, which an import must switch off on %s: %w", t.addr, err)
+		}
 	}
-	return nil // no job has that name
+	if k.sendsJobs() && k.held[attribute.Jobs].Count > 0 {
+		if err := denied("TRIGGER", "RESTORE", "", "", ""); err != nil { // no job has that name
+			return fmt.Errorf("the source has waiting jobs or dead letters, which %s must accept: %w", t.addr, err)
+		}
+	}
+	return nil
 }
 
 // sendJobs follows the keys, so that no job runs on a part of them. each visits the entries of the source again.

@@ -36,6 +36,7 @@ type keyCheck struct {
 	refusals    []refusal // the same keys by reason, unless they may be skipped
 
 	// See attributes.go.
+	receiver
 	medium      attribute.Medium // that both ends hold
 	held        remote.Holdings  // by the source
 	records     int              // that have been read
@@ -59,7 +60,7 @@ func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (o Import) newKeyCheck(parameters map[string]string) *keyCheck {
 	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: cmp.Or(o.Now, time.Now().UnixMilli()),
-		medium: attribute.File, held: remote.Holdings{},
+		receiver: receiver{takes: attribute.File}, medium: attribute.File, held: remote.Holdings{},
 		parameters: parameters, unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
 	if o.Format.NewCheck != nil {
 		k.value = o.Format.NewCheck(parameters)

@@ -108,7 +108,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if !t.evald && !o.SkipUnsupported { // another server may have types that evald lacks, so only it is asked
 		k.value = func(RDBEntry) error { return nil }
 	}
-	k.medium = mediumOf(t.c)
+	k.receiver = receiverOf(t.c)
 	err = k.useModules(o.deployedOn(t.c))
 	t.close() // reading the source may outlast the target's idle timeout
 	if err != nil {
@@ -128,7 +128,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 	if err := t.routeToShards(ctx, o.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
-	if err := k.mayRestoreJobs(t); err != nil {
+	if err := k.checkPermissions(t); err != nil {
 		return nothingWritten(ctx, err)
 	}
 	if err := state.save(); err != nil { // from now on the target may hold keys
@@ -156,19 +156,23 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 		warnOfIdleConsumers(o.Err, t.c)
 	}
 	remote.WarnOfUnowned(o.Err, t.c)
-	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+recognized()+k.summary()+src.method())
+	libraries := ""
+	if n := k.libraries.written; n > 0 {
+		libraries = fmt.Sprintf(", and %d function libraries", n)
+	}
+	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, libraries+t.summary()+recognized()+k.summary()+src.method())
 	return err
 }
 
 // prepare takes the snapshots, and reads what is needed before the first write.
 func (k *keyCheck) prepare(ctx context.Context, src *dataset, libraries, check bool) error {
 	if !k.Scan && k.Resume == "" {
-		src.ownForm = k.medium != attribute.Redis
+		src.ownForm = k.takes != attribute.Redis
 		if err := src.takeSnapshots(ctx, k.Format.TempDir, k.Output); err != nil {
 			return err
 		}
 	}
-	k.medium = min(k.medium, src.medium())
+	k.medium = min(k.takes, src.medium())
 	nameLost(k.Err, k.held, k.medium, k.wantsLibraries())
 	if libraries {
 		payload, err := src.functions(k.Format)

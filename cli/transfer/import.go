@@ -115,17 +115,17 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	}
 	var limits map[string]string
 	var deployed Modules
-	medium := attribute.File
+	to := receiver{takes: attribute.File}
 	var unreachable error // what is wrong with the file is reported first
 	if o.To.Dial != nil {
 		var conn *respclient.Client
 		if conn, unreachable = o.To.Dial.Client(ctx, o.To.Addr); unreachable == nil {
-			limits, deployed, medium = limitsOf(conn), o.deployedOn(conn), mediumOf(conn)
+			limits, deployed, to = limitsOf(conn), o.deployedOn(conn), receiverOf(conn)
 			conn.Close() // the check may outlast the server's idle timeout
 		}
 	}
 	k := o.newKeyCheck(limits)
-	k.medium = medium
+	k.receiver, k.medium = to, to.takes
 	if err := k.useModules(deployed); err != nil {
 		return fail(err)
 	}
@@ -174,7 +174,7 @@ func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
 	if err := t.routeToShards(ctx, k.To); err != nil {
 		return nothingWritten(ctx, err)
 	}
-	if err := k.mayRestoreJobs(t); err != nil {
+	if err := k.checkPermissions(t); err != nil {
 		return nothingWritten(ctx, err)
 	}
 	recognized := t.countRecognized(ctx, k.To)

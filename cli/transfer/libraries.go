@@ -14,6 +14,8 @@ import (
 	"github.com/evald/evald/engine/attribute"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/trigger"
 )
 
 // importedLibraries are the libraries that an import is to write.
@@ -55,6 +57,41 @@ func (l *importedLibraries) describe(medium attribute.Medium, deploys, replace b
 		id := attribute.ID(row.Name[0])
 		return deploys || !medium.Holds(id) || id == attribute.Owners && !replace && !written[string(row.Name[1:])]
 	})
+	if deploys || medium == attribute.Redis {
+		return
+	}
+	for _, row := range l.rows {
+		if attribute.ID(row.Name[0]) == attribute.Owners {
+			delete(written, string(row.Name[1:]))
+		}
+	}
+	for _, source := range l.sources { // or its code would get the owner of a library that it replaces
+		if name := libraryNameOf(source); replace && written[name] && !scripting.Portable(source, rdb.Valkey) {
+			l.rows = append(l.rows, rdb.Row{Name: append([]byte{byte(attribute.Owners)}, name...), Value: []byte(trigger.UnknownOwner)})
+		}
+	}
+}
+
+// leaveOutRestricted is for an evald that takes no attributes, and so would run all callbacks at once, as this user. Without skip it fails
+// at a library that its source restricts more.
+func (l *importedLibraries) leaveOutRestricted(t *target, skip bool, log io.Writer) error {
+	for _, row := range l.rows {
+		name := string(row.Name[1:])
+		at := slices.IndexFunc(l.sources, func(source string) bool { return libraryNameOf(source) == name })
+		if attribute.ID(row.Name[0]) != attribute.Owners || at < 0 {
+			continue
+		}
+		if user, _ := t.c.Do("ACL", "WHOAMI"); !trigger.Restricts(row.Value, user.String()) {
+			continue
+		}
+		why := fmt.Sprintf("library %s has another owner or a paused callback, and %s is too old to keep that", name, t.addr)
+		if !skip {
+			return fmt.Errorf("%s: leave it out with --skip-unsupported, and load it as its owner", why)
+		}
+		fmt.Fprintln(log, "skipping:", why)
+		l.sources, l.skipped = slices.Delete(l.sources, at, at+1), l.skipped+1
+	}
+	return nil
 }
 
 // payload returns that of FUNCTION RESTORE. Unless it has all libraries, it has only the attributes of its one.
@@ -139,7 +176,7 @@ func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 		for i, source := range refused {
 			fmt.Fprintf(log, "skipping library %s: %s cannot load it: %s\n", libraryNameOf(source), t.addr, reasons[i])
 		}
-		l.skipped = len(refused)
+		l.skipped += len(refused)
 		return nil
 	}
 }

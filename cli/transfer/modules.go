@@ -60,7 +60,12 @@ func (k *keyCheck) useModules(deployed Modules) error {
 // sendLibraries writes the libraries. It then loads those of --module, which gives them this user as their owner.
 func (k *keyCheck) sendLibraries(t *target) error {
 	named := slices.DeleteFunc(slices.Clone(k.Modules), func(source string) bool { return !slices.Contains(k.libraries.sources, source) })
-	k.libraries.describe(k.medium, k.ForReplay, k.Replace)
+	if k.oldEvald {
+		if err := k.libraries.leaveOutRestricted(t, k.SkipUnsupported, k.Err); err != nil {
+			return err
+		}
+	}
+	k.libraries.describe(k.takes, k.ForReplay, k.Replace)
 	if err := k.libraries.send(t, k.SkipUnsupported, k.Err); err != nil {
 		return err
 	}
@@ -70,7 +75,7 @@ func (k *keyCheck) sendLibraries(t *target) error {
 			return t.refusedFunctions(err)
 		}
 	}
-	return nil
+	return muteTriggers(t.c) // it may have had none so far
 }
 
 // future returns the imported libraries, and the modules of the target that they do not replace.

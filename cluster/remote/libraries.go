@@ -65,7 +65,8 @@ func WarnOfUnowned(w io.Writer, c *respclient.Client) {
 		if waiting[name] != "" {
 			lack, remedy = fmt.Sprintf("belongs to the unknown user %q", waiting[name]), "you create that user, or run "
 		}
-		fmt.Fprintf(w, "warning: %s %s, so its jobs wait and its triggers refuse writes until %sTRIGGER OWNER %[1]s <user>\n", name, lack, remedy)
+		fmt.Fprintf(w, "warning: %s %s, so its jobs wait and its triggers refuse writes until %sTRIGGER OWNER %[1]s <user>\n",
+			name, lack, remedy)
 	}
 }
 

@@ -26,6 +26,9 @@ type libraryRow struct {
 	Functions bool `json:"functions,omitempty"` // it has functions with the flag run-as-owner
 	Granted   bool `json:"granted,omitempty"`   // they may run: see owner.go
 
+	// Since 0.9.0. Without it, the owner default may stem from a replication link that did not carry the real one.
+	Named bool `json:"named,omitempty"`
+
 	owner string // Owner, for calls that must not allocate
 }
 
@@ -119,9 +122,9 @@ func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 		if old == nil || !old.Granted && len(old.Entries) == 0 {
 			old = &libraryRow{}
 		}
-		row := &libraryRow{Owner: old.Owner}
+		row := &libraryRow{Owner: old.Owner, Named: old.Named}
 		if len(row.Owner) == 0 && claimed {
-			row.Owner = []byte(by.User)
+			row.Owner, row.Named = []byte(by.User), true
 		}
 		if d.code.RunsAsOwner(library) {
 			row.Functions, row.Granted, rows[i] = true, old.Granted || claimed, row

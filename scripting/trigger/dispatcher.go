@@ -20,6 +20,8 @@ type Code interface {
 	Version(library string) int
 	// RunsAsOwner reports whether a library has a function or command with the flag run-as-owner.
 	RunsAsOwner(library string) bool
+	// FromFile reports whether a library comes from a loadmodule line.
+	FromFile(library string) bool
 	// Waiting returns the quarantined libraries that require one of these, directly or through each other.
 	Waiting(libraries []string) []string
 }

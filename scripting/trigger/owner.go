@@ -8,7 +8,6 @@ package trigger
 
 import (
 	"bytes"
-	"encoding/json"
 	"maps"
 	"slices"
 
@@ -46,36 +45,6 @@ func lacksOwner(library, owner string) string {
 		"rolled back: review its code, and run TRIGGER OWNER " + library + " <user>"
 }
 
-// Adopt follows Deploy. It gives a library the owner and the pauses of its row on another server. An empty row says that these are
-// unknown. The code waits for an owner if the user could not name that one with TRIGGER OWNER.
-func (d *Dispatcher) Adopt(library string, value []byte) error {
-	old, theirs := d.catalog.rows[library], libraryRow{}
-	if old == nil || len(value) == 0 {
-		return nil
-	}
-	if json.Unmarshal(value, &theirs) != nil {
-		return command.Error("ERR the owner and the pauses of library '" + library + "' are corrupt")
-	}
-	by := d.host.Deployer()
-	if err := d.mayChange(by, library); err != nil {
-		return err
-	}
-	row := *old
-	row.Owner, row.Entries = theirs.Owner, slices.Clone(old.Entries)
-	if row.Functions && !by.Admin && string(row.Owner) != by.User {
-		row.Owner = nil
-	}
-	row.Granted = row.Functions && theirs.Granted && len(row.Owner) > 0
-	for i, e := range row.Entries {
-		if at := slices.IndexFunc(theirs.Entries, func(other entryRow) bool { return other.Name == e.Name }); at >= 0 {
-			row.Entries[i].Paused = theirs.Entries[at].Paused
-		}
-	}
-	d.ks.RunAlone()
-	d.store(library, &row)
-	return nil
-}
-
 // mayChange returns an error unless the deployer may change the code that a library runs. The library has a row, or gets one.
 func (d *Dispatcher) mayChange(by Deployer, library string) error {
 	row := d.catalog.rows[library]
@@ -110,7 +79,7 @@ func (d *Dispatcher) setOwner(c *command.Ctx) error {
 			"or taking it from one, needs the permission to run ACL SETUSER")
 	}
 	row := *old
-	row.Owner, row.Granted = bytes.Clone(c.Args[3]), row.Functions
+	row.Owner, row.Granted, row.Named = bytes.Clone(c.Args[3]), row.Functions, true
 	return d.amend(c, library, row)
 }
 

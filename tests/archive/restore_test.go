@@ -103,8 +103,9 @@ func TestUndoAFlush(t *testing.T) {
 	archived(t, live.Addr)
 	proctest.Tool(t, bin, "!evald: .*several histories", "restore", "--from", url, "--until", both, "--dir", t.TempDir())
 	proctest.Tool(t, bin, "5 keys", "restore", "--from", url, "--history", info(live.Addr)["archive_history"], "--dir", t.TempDir())
-	proctest.Tool(t, bin, "^1 keys written, 0 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing", "--match", "oth*")
-	proctest.Tool(t, bin, "^1 keys written, 6 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing")
+	proctest.Tool(t, bin, "(?s)not copied: waiting jobs.*\n1 keys written, 0 existing",
+		"import", "--from", second.Addr, "--to", live.Addr, "--missing", "--match", "oth*")
+	proctest.Tool(t, bin, "\n1 keys written, 6 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing")
 	want(t, live.Addr, "new", "GET", "user:1")
 
 	empty := serve(t, bin, t.TempDir(), "archive-url="+url)

@@ -36,7 +36,7 @@ func TestSumOfAllocationsFitsMaxMemory(t *testing.T) {
 		c.Want("OOM...", "CF.LOADCHUNK k 1", cuckoo("30000"))
 		c.Want("OOM...", "BF.LOADCHUNK k 1", bloom)
 		for _, payload := range payloads {
-			c.Want("OOM...", "RESTORE k 0", payload)
+			c.Want("OOM...", "RESTORE k 0", payload, "NOATTRIBUTES")
 		}
 		c.play(`HOG k 400000 1 => OOM...
 			HOG.EACH 3000 => OOM...

@@ -61,7 +61,7 @@ func recordBags(t *testing.T, bin string) string {
 	}
 	c.play("BAG.PUT 9000 old a => OK\nBAG.PUT 9000 old b => OK")
 	check(t, os.Mkdir(dir, 0o700))
-	proctest.Tool(t, bin, "2 keys", "export", "--addr", source.Addr, "--rdb", filepath.Join(dir, "snapshot.rdb"))
+	proctest.Tool(t, bin, "2 keys", "export", "--addr", source.Addr, "--for", "redis", "--rdb", filepath.Join(dir, "snapshot.rdb"))
 	var log strings.Builder
 	for i, line := range strings.Split("BAG.PUT 8000 gone x|BAG.SIZE gone|BAG.PUT 8000 gone y|BAG.SIZE gone|DEL gone|"+
 		"BAG.SIZE old|BAG.PUT 8000 large z", "|") {

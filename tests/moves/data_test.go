@@ -220,11 +220,12 @@ func probes() map[attribute.ID]probe {
 					_, found := rdb.AttributesOf([]byte(c.Do("DUMP", key).Text)).Get(attribute.Protection)
 					return fmt.Sprint(found)
 				}
-				return eachKey(func(k kind) string { return marked(k.key()) }) + marked("invoices{m}") + marked("seq:{m}") + marked("idempotent{m}")
+				return eachKey(func(k kind) string { return marked(k.key()) }) +
+					marked("invoices{m}") + marked("seq:{m}") + marked("idempotent{m}")
 			}},
 		attribute.Layout: {set: func(s *proctest.Conn) { forget(s, "stranded") }, show: knowsLayout("stranded"), silent: true},
-		attribute.EarlierLayouts: {set: func(s *proctest.Conn) { forget(s, "gone"); s.Do("DEL gone{m}") }, show: knowsLayout("gone"), silent: true,
-			incidental: true},
+		attribute.EarlierLayouts: {set: func(s *proctest.Conn) { forget(s, "gone"); s.Do("DEL gone{m}") },
+			show: knowsLayout("gone"), silent: true, incidental: true},
 		attribute.ModuleParts: {set: func(s *proctest.Conn) { s.Do("NOTE.SET parts{m} abcdef", future) }, show: ask("NOTE.GET parts{m}")},
 		attribute.Jobs: {
 			set: func(s *proctest.Conn) {
@@ -243,12 +244,14 @@ func probes() map[attribute.ID]probe {
 				s.Do("FUNCTION LOAD REPLACE", plain(3)) // a change of another library must keep them
 			},
 			show: func(c *proctest.Conn) string {
-				return fields(c.Do("TRIGGER LIST"), "name", "owner") + fmt.Sprint(strings.Count(fields(c.Do("TRIGGER LIST"), "state"), "paused"))
+				list := c.Do("TRIGGER LIST")
+				return fields(list, "name", "owner") + fmt.Sprint(strings.Count(fields(list, "state"), "paused"))
 			}},
 		attribute.Versions: {set: nothing, show: func(c *proctest.Conn) string {
 			return fields(c.Do("FUNCTION VERSIONS plain WITHCODE"), "version", "current", "loaded", "before", "library_code")
 		}},
-		attribute.Indexes: {set: func(s *proctest.Conn) { s.Do("FT.CREATE products PREFIX 1 {m}product: SCHEMA name TEXT") }, show: ask("FT._LIST")},
+		attribute.Indexes: {set: func(s *proctest.Conn) { s.Do("FT.CREATE products PREFIX 1 {m}product: SCHEMA name TEXT") },
+			show: ask("FT._LIST")},
 		attribute.Scripts: {set: func(s *proctest.Conn) { s.Do("SCRIPT LOAD", "return 1") }, silent: true,
 			show: ask("SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db")},
 		attribute.ScriptNames: {set: func(s *proctest.Conn) { s.Do("SCRIPT DEPLOY two", "return 2") },

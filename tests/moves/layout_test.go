@@ -128,6 +128,15 @@ func TestLayoutsThatFit(t *testing.T) {
 	_, newer := trip.serveTyped("version = 2, fields = {" + countFirst + "}, upgrade = function(v) v.price, v.count = v.count, v.price end")
 	newer.Do("RESTORE short 0", short.Do("DUMP short").Text)
 	newer.Want("100", "T.GET short")
+	short.WantMatch("unreadable: it has version 2 .* has version 1", "RESTORE newer 0", newer.Do("DUMP short").Text)
+	_, noUpgrade := trip.serveTyped("version = 2, fields = {" + priceFirst + "}")
+	noUpgrade.WantMatch("unreadable: it has version 1 .* has version 2", "RESTORE older 0", short.Do("DUMP short").Text)
+
+	// After a rollback, the source cannot read the value either, so nothing is lost.
+	long.Do("FUNCTION LOAD REPLACE", typed("version = 2, upgrade = function() end, fields = {"+priceFirst+"}"))
+	long.Want("100", "T.GET short")
+	long.Do("FUNCTION ROLLBACK typed")
+	short.Do("RESTORE rolled-back 0", long.Do("DUMP short").Text)
 }
 
 // A payload of 0.8.0 is one without attributes.

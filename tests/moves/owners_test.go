@@ -48,6 +48,22 @@ func TestCodeWaitsForAnOwner(t *testing.T) {
 			c.DoAll([]string{"FUNCTION", "LOAD", jobs}, []string{"FUNCTION", "DELETE", "jobs"}, []string{"FUNCTION", "ROLLBACK", "jobs"})
 			return c
 		},
+		"deploy --rollback": func(t *trip) *proctest.Conn {
+			n, dir, harmless := t.start(), t.TempDir(), "#!lua name=jobs\nredis.register_function('harmless', function() end)"
+			if err := os.WriteFile(filepath.Join(dir, "jobs.lua"), []byte(harmless), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			c := n.Dial()
+			c.DoAll([]string{"FUNCTION", "LOAD", jobs}, []string{"FUNCTION", "LOAD", "REPLACE", harmless})
+			proctest.Tool(t, evald(t.T), "jobs has no owner", "deploy", "--rollback", "--allow-breaking", "--to", n.Addr, dir)
+			return c
+		},
+		"import over another user's library": func(t *trip) *proctest.Conn {
+			n := t.start()
+			n.Dial().Do("FUNCTION LOAD", jobs+"\n-- of the user default")
+			t.run("import", oldExport(t), "--to", n.Addr, "--replace")
+			return n.Dial()
+		},
 		"a user who may not name the owner": func(t *trip) *proctest.Conn {
 			from, to := t.start().Dial(), t.start()
 			from.Do("FUNCTION LOAD", jobs)
@@ -77,13 +93,28 @@ func TestCodeWaitsForAnOwner(t *testing.T) {
 	}
 }
 
-func TestImportNeedsPermissionForJobs(t *testing.T) {
+func TestRollbackAfterAnotherOwnerHasArrived(t *testing.T) {
+	trip := &trip{T: t}
+	from, to := trip.start().Dial(), trip.start().Dial()
+	to.Do("FUNCTION LOAD", jobs)
+	from.Do("FUNCTION LOAD", jobs+"\n-- later")
+	to.Do("FUNCTION RESTORE", from.Do("FUNCTION DUMP").Text, "REPLACE")
+	to.Want("1", "FUNCTION ROLLBACK jobs") // the owner is the same
+	to.Do("ACL SETUSER " + clerk)
+	to.Do("TRIGGER OWNER jobs clerk")
+	to.Do("FUNCTION RESTORE", from.Do("FUNCTION DUMP").Text, "REPLACE")
+	to.WantMatch("no version before", "FUNCTION ROLLBACK jobs")
+}
+
+func TestImportChecksItsPermissionsFirst(t *testing.T) {
 	trip := &trip{T: t}
 	from, to := trip.two()
 	c := to.Dial()
-	c.Do("ACL SETUSER mover on >pw ~* &* +@all -trigger|restore")
-	proctest.Tool(t, evald(t), proctest.AcrossLines("!waiting jobs.*NOPERM.*nothing was written"),
-		"import", "--from", from.Addr, "--to", "redis://mover:pw@"+to.Addr)
+	for _, command := range []string{"trigger|restore", "client|triggers"} {
+		c.Do("ACL SETUSER mover on >pw ~* &* +@all -" + command)
+		proctest.Tool(t, evald(t), "!the source has .*NOPERM.*nothing was written",
+			"import", "--from", from.Addr, "--to", "redis://mover:pw@"+to.Addr)
+	}
 	c.Want("0", "DBSIZE")
 	c.WantMatch("not a job", "TRIGGER RESTORE k", "t\x00\x05laterk", "short")
 }

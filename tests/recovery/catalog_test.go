@@ -84,6 +84,7 @@ func (d drill) catalogMerged() {
 	p.first.Start(d, 0)
 	cy := proctest.DialWhenUp(d.T, p.a)
 	cy.Await("OK", "AUTH cy pw")
+	d.await("(?m)^loading:0", p.a, "INFO", "persistence") // AUTH succeeds during the load
 
 	changes := [][]string{{"ACL", "DELUSER", "bob"}, {"ACL", "SETUSER", "ann", "~*"}, {"ACL", "SETUSER", "dee", "on", ">pw", "+ping"}}
 	for i := range 10 {

@@ -197,7 +197,9 @@ func (t toolTest) copy() {
 		"local t = redis.register_timer{name='later', callback=function() end}\n"+
 		"redis.register_function('arm', function(k) return t.after(k[1], 1e7) end)")
 	t.run("", "cli @ -e", "FCALL arm 1 foo", "FCALL arm 1 bar", "FCALL arm 1 c")
-	t.run("lacks 3 waiting jobs", "export @ --replace --rdb "+file)
+	t.run("not copied: waiting jobs and dead letters: 3", "export @ --scan --replace --rdb "+file)
+	t.run("1008 keys", "export @ --replace --rdb "+file)
+	t.run("with 3 jobs", "import --replace --to "+t.addr+" "+file)
 }
 
 func (t toolTest) scripts() {

@@ -31,7 +31,8 @@ func TestTools(t *testing.T) {
 	}
 
 	file := filepath.Join(dir, "dump.rdb")
-	proctest.Tool(t, bin, "(?s)waiting jobs and dead letters: 1 .*left out library venue", "export", "--addr", addr, "--rdb", file, "--for", "redis")
+	proctest.Tool(t, bin, "(?s)waiting jobs and dead letters: 1 .*left out library venue",
+		"export", "--addr", addr, "--rdb", file, "--for", "redis")
 	must(t, os.WriteFile(filepath.Join(dir, "venue.lua"), []byte("#!lua name=venue\n"+
 		"redis.register_trigger{name = 'no', prefix = '', callback = function() error('no') end}"), 0o600))
 	proctest.Tool(t, bin, "warning: hold_lapsed has 1 waiting job", "deploy", dir, "--to", addr, "--allow-breaking")

@@ -23,6 +23,14 @@ import (
 // attribute.Layout of a value.
 type versionLayout map[string][]string
 
+// stranded is a further part of an attribute.Layout, without content. It says that no library of the sender can read that version either.
+const stranded = "."
+
+// reads reports whether commands can open values of a version. t may be nil.
+func (t *Type) reads(version int) bool {
+	return t != nil && (version == t.Version || version < t.Version && !t.upgrade.IsNil())
+}
+
 // Limits of what clients can make a server remember with RESTORE.
 const (
 	maxKnownLayouts = 4096
@@ -61,6 +69,10 @@ func (hs *API) Known() rdb.Layouts {
 		add(name, layouts{d.Version: d.layout})
 	}
 	for t, layout := range s.versions {
+		if !s.types[t.Name].reads(t.Version) {
+			layout = maps.Clone(layout)
+			layout[stranded] = []string{}
+		}
 		s.encoded[t], _ = json.Marshal(layout) // cannot fail for this type
 	}
 	return s.encoded
@@ -84,22 +96,25 @@ func (hs *API) Check(m *engine.ModuleValue, encoded []byte) error {
 	return nil
 }
 
-func decodeLayout(encoded []byte) (l versionLayout, ok bool) {
-	if len(encoded) > maxLayoutBytes || json.Unmarshal(encoded, &l) != nil {
+// decodeLayout returns nil for a corrupt layout.
+func decodeLayout(encoded []byte) (l versionLayout, wasStranded bool) {
+	if len(encoded) > maxLayoutBytes || json.Unmarshal(encoded, &l) != nil || len(l) > 2+2*maxTables {
 		return nil, false
 	}
+	_, wasStranded = l[stranded]
+	delete(l, stranded)
 	for part, layout := range l {
 		if layout == nil || part != "" && len(layout) <= tableColumnsAt {
 			return nil, false
 		}
 	}
-	return l, len(l) > 0 && len(l) <= 1+maxTables*2
+	return l, wasStranded
 }
 
 // compareLayouts is Check for a layout that differs from the known one.
 func (hs *API) compareLayouts(m *engine.ModuleValue, written rdb.TypeVersion, encoded []byte) error {
-	theirs, ok := decodeLayout(encoded)
-	if !ok {
+	theirs, wasStranded := decodeLayout(encoded)
+	if len(theirs) == 0 {
 		return fmt.Errorf("bad data format for %s: its layout is corrupt", written.Name)
 	}
 	t, ours := hs.Layouts.types[written.Name], hs.Layouts.versions[written]
@@ -115,6 +130,9 @@ func (hs *API) compareLayouts(m *engine.ModuleValue, written rdb.TypeVersion, en
 		}
 	}
 	switch {
+	case t != nil && !t.reads(written.Version) && !wasStranded:
+		return fmt.Errorf("the value would be unreadable: it has version %d of type %s, and the library here has version %d and cannot "+
+			"convert it. Deploy the library that has written it, or a later one with upgrade", written.Version, written.Name, t.Version)
 	case ours != nil || hs.ks.Replaying:
 	case (t == nil || written.Version > t.Version) && hs.env.Split != nil && hs.env.Split(): // shard 0 would not know it at a deployment
 		return fmt.Errorf("the value has version %d of type %s, which no library declares here: deploy that library first",

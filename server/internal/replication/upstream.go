@@ -80,6 +80,7 @@ func (u *upstream) obeyConfiguration() {
 // follow makes this server a replica, within a unit. One that is a replica already keeps its position, which the new
 // primary may know.
 func (u *upstream) follow(addr string) {
+	u.Triggers.SettleOwners(u.KS.Linked())
 	link := u.KS.Link()
 	link.Stage, link.Primary = max(link.Stage, engine.Linked), addr
 	u.change(link)
@@ -90,6 +91,7 @@ func (u *upstream) follow(addr string) {
 
 // promote ends the link, within a unit.
 func (u *upstream) promote() {
+	u.Triggers.SettleOwners(u.KS.Linked())
 	link := u.KS.Link()
 	u.change(engine.Link{Primary: link.Primary, Configured: link.Configured})
 	u.Log.Info("Promoted to primary", "old_primary", link.Primary, "offset", link.Offset)
@@ -204,6 +206,7 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		case b.Step == redisrepl.EndLoad, b.Step == redisrepl.Resume:
 			link.Stage, link.ID, link.Offset, link.DB = engine.Linked, at.ID, at.Offset, min(at.DB, 255)
 			u.KS.SetOrigin(inheritedHistory)
+			u.Triggers.SettleOwners(u.session.Foreign() == nil) // Redis cannot have sent such a library
 			if !u.session.Records() {
 				u.dropRecords(false)
 			}
