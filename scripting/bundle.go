@@ -107,7 +107,7 @@ func (ld *loader) openFunction(f *function) error {
 		return err
 	}
 	if f.callback.IsNil() {
-		return command.Error("ERR Function not found")
+		return command.ErrNoFunction
 	}
 	return nil
 }

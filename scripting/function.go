@@ -109,7 +109,7 @@ func (r *Runtime) fcall(c *command.Ctx, readOnly bool) error {
 func (r *Runtime) openCalled(c *command.Ctx, readOnly bool) (f *function, keys int64, err error) {
 	f = r.loader.function(c.Args[1])
 	if f == nil {
-		return nil, 0, command.Error("ERR Function not found")
+		return nil, 0, command.ErrNoFunction
 	}
 	n, ok := command.ParseInt(c.Args[2])
 	switch {

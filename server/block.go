@@ -251,7 +251,7 @@ func (t *waits) rerunUnit(w *wait, x *command.Ctx, from output.Mark) {
 		command.Call(x)
 	}
 	if t.ks.Watched {
-		t.callbacks.fire(w.c, x.Spec, w.c.DB)
+		t.callbacks.fire(w.c, x, w.c.DB)
 	}
 	if !w.again {
 		t.unblock(w.c)

@@ -7,11 +7,13 @@ import (
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/callid"
 	"github.com/evald/evald/server/internal/session"
 )
 
 // transactions runs MULTI and EXEC.
 type transactions struct {
+	callIDs  *callid.Table
 	config   *config.Table
 	ks       *engine.Keyspace
 	env      *command.Env
@@ -178,7 +180,20 @@ func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []session.Command
 	t.pushes.drop(mark)
 	c.out.TakeBack(from)
 	c.DB, x.DB = db, db
-	return command.Error(execAborted + failed[skipCode(failed):])
+	reason := command.Error(execAborted + failed[skipCode(failed):])
+	t.refuseCalls(x, queue, reason)
+	return reason
+}
+
+// refuseCalls records reason for the stamped calls of a transaction that was rolled back, so that their late copies do not run. All are
+// recorded for the database in which it began: a copy that follows a SELECT gets a CALLID error instead of reason.
+func (t *transactions) refuseCalls(x *command.Ctx, queue []session.Command, reason command.Error) {
+	spec, args := x.Spec, x.Args
+	for _, q := range queue {
+		x.Spec, x.Args = q.Spec, q.Args
+		t.callIDs.Refuse(x, reason)
+	}
+	x.Spec, x.Args = spec, args
 }
 
 // cloneArgs copies arguments out of the connection's buffer.

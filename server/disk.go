@@ -93,16 +93,22 @@ func (d *diskRoom) admit(c *conn, spec *command.Spec, db *engine.DB) {
 		return
 	}
 	const mb = 1 << 20
-	d.refuseUnit(c, spec, db, fmt.Sprintf("MISCONF Errors writing to the AOF file: No space left on device: this write of %d MB needs "+
-		"%d MB more free space", (d.ks.UnitBytes()+mb-1)/mb, 2*(int64(d.ks.UnitBytes())-room)/mb+1))
+	text := fmt.Sprintf("MISCONF Errors writing to the AOF file: No space left on device: this write of %d MB needs "+
+		"%d MB more free space", (d.ks.UnitBytes()+mb-1)/mb, 2*(int64(d.ks.UnitBytes())-room)/mb+1)
+	d.undoUnit(c, db)
+	d.replyRefusal(c, spec, text)
 }
 
-// refuseUnit rolls back the running unit of a client, which began in db, and replaces its reply by an error.
-func (d *diskRoom) refuseUnit(c *conn, spec *command.Spec, db *engine.DB, text string) {
+// undoUnit rolls back the running unit of a client, which began in db, and drops its reply.
+func (d *diskRoom) undoUnit(c *conn, db *engine.DB) {
 	d.ks.RollbackTo(d.ks.UnitStart())
 	d.pushes.drop(0)
 	c.DB = db
 	c.out.TakeBack(d.running.replyAt)
+}
+
+// replyRefusal replies an error to the command of a unit that was undone.
+func (d *diskRoom) replyRefusal(c *conn, spec *command.Spec, text string) {
 	spec.Usage().Failed++
 	from := c.out.Mark()
 	d.reject(c, spec, text)

@@ -265,7 +265,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 	db, spec := c.DB, x.Spec
 	s.call(c, x, from)
 	if s.ks.Watched {
-		s.callbacks.fire(c, x.Spec, db)
+		s.callbacks.fire(c, x, db)
 	}
 	if s.ks.UnitBytes() > 0 {
 		s.disk.admit(c, spec, db)

@@ -69,6 +69,73 @@ func TestCallIDsAgainstAModel(t *testing.T) {
 	}
 }
 
+// TestStampsAgainstAModel sends copies of calls in any order, while the balance that they spend changes. An id spends at most once, and
+// never after a copy with the same or a higher stamp was refused.
+func TestStampsAgainstAModel(t *testing.T) {
+	const price, window, open = 8, 300_000, 6
+	type outcome struct {
+		reply   string
+		refusal int // the stamp of a refused call
+		at      int64
+	}
+	for seed := range testseed.Range(uint64(3)) {
+		r := rand.New(rand.NewPCG(seed, 177))
+		w := newWire(t, startServer(t, nil).Dial())
+		w.steps(loadCallIDs + "; SET n 0")
+		outcomes, seen := map[string]outcome{}, map[string]int{}
+		now, balance, last := int64(4_000_000_000_000), 0, 0 // last is the session's latest call with a record
+		for step := range 1500 {
+			now += r.Int64N(2000)
+			w.steps(fmt.Sprintf("DEBUG CLOCK %d000", now))
+			if r.IntN(8) == 0 {
+				balance = r.IntN(2 * price)
+				w.steps(fmt.Sprintf("SET n %d", balance))
+			}
+			seq, stamp, inSession := 1+step/10+r.IntN(open), r.IntN(5), r.IntN(3) == 0
+			id := strconv.Itoa(seq)
+			if inSession {
+				seq = max(1, last-1+r.IntN(3))
+				id = fmt.Sprintf("~0123456789abcdef.%d", seq)
+			}
+			old, known := outcomes[id]
+			known = known && now-old.at < window
+			want, what := "", ""
+			switch {
+			case inSession && seq < last:
+				want, what = "CALLID this id was released", "released"
+			case known && old.refusal == 0:
+				want, what = old.reply, "replayed"
+			case known && stamp <= old.refusal:
+				want, what = old.reply, fmt.Sprint("fenced, funded: ", balance >= price)
+			case balance >= price:
+				balance -= price
+				want, what = strconv.Itoa(balance), fmt.Sprint("spent, refused before: ", known)
+				outcomes[id] = outcome{want, 0, now}
+			default:
+				want, what = `"no"`, fmt.Sprint("refused, stamped: ", stamp > 0)
+				if stamp > 0 {
+					outcomes[id] = outcome{want, stamp, now}
+				}
+			}
+			if _, recorded := outcomes[id]; recorded && inSession {
+				last = max(last, seq)
+			}
+			if stamp > 0 {
+				id += "@" + strconv.Itoa(stamp)
+			}
+			got := w.do(fmt.Sprintf("FCALL spend@%s 1 n %d", id, price))
+			if got != want && (what != "released" || !strings.Contains(got, want)) {
+				t.Fatalf("seed %d, step %d: %s got %s, want %s (%s)", seed, step, id, got, want, what)
+			}
+			w.expect("GET n", strconv.Quote(strconv.Itoa(balance)))
+			seen[what]++
+		}
+		if len(seen) != 8 {
+			t.Errorf("seed %d reached only %v", seed, seen)
+		}
+	}
+}
+
 func TestSessionsHaveALimit(t *testing.T) {
 	w := newWire(t, startServer(t, nil).Dial())
 	w.steps(loadCallIDs + "; CONFIG SET call-id-max-memory 1000; FCALL inc@~0123456789abcdef.1 1 m -> 1")

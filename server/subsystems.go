@@ -125,7 +125,7 @@ func (s *Server) wireServices() {
 
 	// Commands that act on the server.
 	s.transactions = transactions{config: cfg, ks: ks, env: &s.env, monitors: &s.monitors, pushes: &s.pushes, running: &s.running,
-		specs: &s.specs, watches: &s.watches}
+		callIDs: &s.callIDs, specs: &s.specs, watches: &s.watches}
 	s.connections = connectionCommands{config: cfg, clock: clk, ks: ks, acl: &s.acl, clients: &s.clients, member: &s.member,
 		paused: &s.paused, shards: &s.shards, tracked: &s.tracked, waits: &s.waits, forget: s.forget}
 	s.cluster = clusterCommands{ks: ks, leadership: &s.leadership, member: &s.member, peers: &s.peers, shards: &s.shards,

@@ -229,16 +229,29 @@ func (h *callbackHost) ended(x *command.Ctx, nanos int64) {
 }
 
 // fire runs the triggers of a client's unit, which began in db. If one fails, it undoes the unit and replaces the reply.
-func (h *callbackHost) fire(c *conn, spec *command.Spec, db *engine.DB) {
-	s := h.s
+func (h *callbackHost) fire(c *conn, x *command.Ctx, db *engine.DB) {
+	s, spec := h.s, x.Spec
 	if s.ks.UnitTouched() {
 		if err := s.triggers.Fire(0, c.Triggers); err != nil {
-			s.disk.refuseUnit(c, spec, db, h.refusalFor(c, err))
+			h.refuse(c, x, db, command.Error(h.refusalFor(c, err)))
 		}
 	}
 	if spec == s.specs.exec {
 		s.running.exec = execution{}
 	}
+}
+
+// refuse undoes the unit of x, which began in db. Its stamped calls keep the refusal as their reply.
+func (h *callbackHost) refuse(c *conn, x *command.Ctx, db *engine.DB, reason command.Error) {
+	s := h.s
+	s.disk.undoUnit(c, db)
+	x.DB = db
+	if x.Spec == s.specs.exec {
+		s.transactions.refuseCalls(x, s.running.exec.tx.Queued, reason)
+	} else {
+		reason = s.callIDs.Refuse(x, reason)
+	}
+	s.disk.replyRefusal(c, x.Spec, string(reason))
 }
 
 func (h *callbackHost) runsAs(owner string) {

@@ -11,9 +11,10 @@ func cutCallID(args []string) (digest string) {
 	if len(args) < 3 || !strings.EqualFold(args[0], "evalsha") && !strings.EqualFold(args[0], "fcall") {
 		return ""
 	}
-	if target, _, found := strings.Cut(args[1], "@"); found {
-		digest = sha1Of(strings.Join(args[1:], "\x00"))
+	if target, suffix, found := strings.Cut(args[1], "@"); found {
+		id, _, _ := strings.Cut(suffix, "@") // each retry has another stamp
 		args[1] = target
+		digest = sha1Of(id + "@" + strings.Join(args[1:], "\x00"))
 	}
 	return digest
 }

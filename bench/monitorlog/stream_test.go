@@ -16,7 +16,7 @@ func TestStream(t *testing.T) {
 1.0 [2 b:1] "incr" "n"
 1.0 [2 b:1] "evalsha" "SHA@id" "0"
 1.0 [2 b:1] "exec"
-1.0 [2 c:1] "evalsha" "SHA@id" "0"
+1.0 [2 c:1] "evalsha" "SHA@id@1700000000000" "0"
 1.0 [0 c:1] "evalsha" "unknown" "0"
 1.0 [0 c:1] "ge`, "SHA", sha1Of("return 1")))
 	got := ""

@@ -41,6 +41,7 @@ const (
 	ErrNoReplicas Error = "NOREPLICAS Not enough good replicas to write."
 	ErrReadOnly   Error = "READONLY You can't write against a read only replica."
 	ErrNoScript   Error = "NOSCRIPT No matching script. Please use EVAL."
+	ErrNoFunction Error = "ERR Function not found"
 	ErrExecAbort  Error = "EXECABORT Transaction discarded because of previous errors."
 )
 

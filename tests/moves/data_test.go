@@ -234,8 +234,16 @@ func probes() map[attribute.ID]probe {
 				s.AwaitMatch("broken", "TRIGGER DEAD later LIST")
 			},
 			show: func(c *proctest.Conn) string { return c.Try("TRIGGER JOBS later 0") + c.Try("TRIGGER DEAD later LIST") }},
-		attribute.CallIDs: {set: func(s *proctest.Conn) { s.Do("FCALL seq_block@first 1 calls{m} 1") },
-			show: ask("FCALL seq_block@first 1 calls{m} 1")},
+		attribute.CallIDs: {
+			set: func(s *proctest.Conn) {
+				s.Do("LPUSH calls{m} x")
+				s.Try("FCALL seq_block@refused@7 1 calls{m} 1")
+				s.Do("DEL calls{m}")
+				s.Do("FCALL seq_block@first 1 calls{m} 1")
+			},
+			show: func(c *proctest.Conn) string {
+				return c.Try("FCALL seq_block@first 1 calls{m} 1") + c.Try("FCALL seq_block@refused 1 calls{m} 1")
+			}},
 		attribute.Code: {set: nothing, show: ask("FCALL version 1 {m}")},
 		attribute.Owners: {
 			set: func(s *proctest.Conn) {

@@ -1,5 +1,9 @@
 // Package callid makes a retried call apply once. FCALL name@ID and EVALSHA sha@ID commit their reply with their
 // effects, as a record of the hidden database, and a repeat gets that reply. It runs on the event loop.
+//
+// A call that changes nothing leaves no record, since every cache hit would wait for the disk. A copy of it that was delayed on its way
+// could then run after the caller was told of a refusal. So a client adds a stamp to each resend, as in name@ID@STAMP. A stamped call
+// leaves a record even if it changes nothing, and only a copy with a higher stamp runs after that.
 package callid
 
 import (
@@ -10,14 +14,13 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/storeformat"
 )
 
 const (
-	// A record's key is ID@user, and its time is that of the call in Unix ms. Its value is the call's fingerprint (u64),
-	// the reply's RESP version (u8) and the reply, which is empty if it was too large.
+	// A record's key is ID@user, and its time is that of the call in Unix ms. record.go describes its value.
 	queueClass = engine.ClassByUser
 	queueName  = "{i}" // one hash slot keeps the rows together in the store
-	headerSize = 9
 
 	maxID    = 64
 	maxReply = 1 << 20
@@ -28,9 +31,10 @@ const (
 )
 
 const (
-	errSyntax   command.Error = "ERR a call id must have 1 to 64 bytes, none of them @"
+	errSyntax   command.Error = "ERR a call id must have 1 to 64 bytes, none of them @, and its stamp must be a positive integer"
 	errMismatch command.Error = "CALLID this id was used for a call with another function, database or arguments"
 	errNoReply  command.Error = "CALLID this call has already run, but its reply was too large to keep"
+	errNotRun   command.Error = "CALLID this call has not run: another copy of it changed nothing, and its reply was too large to keep"
 	errReleased command.Error = "CALLID this id was released by a later call of its session"
 
 	// NOCALLID means that the call did not run. The first two pass, so a client tries again later.
@@ -70,7 +74,7 @@ func (t *Table) queue() *engine.Queue {
 // Wrap lets the FCALL and EVALSHA among specs take ids.
 func (t *Table) Wrap(specs []command.Spec) []command.Spec {
 	for i := range specs {
-		if s := &specs[i]; s.Name == "fcall" || s.Name == "evalsha" {
+		if s := &specs[i]; callsScript(s) {
 			t.wrap(s)
 		}
 	}
@@ -94,20 +98,44 @@ func (t *Table) wrap(s *command.Spec) {
 		return flags &^ command.DenyOOM // a repeat needs no memory, and a first call is checked when its script starts
 	}
 	s.Do = func(c *command.Ctx) error {
-		args, word := c.Args, c.Args[1]
-		at := bytes.IndexByte(word, '@')
-		if at < 0 {
+		if bytes.IndexByte(c.Args[1], '@') < 0 {
 			return do(c)
 		}
-		args[1] = word[:at]
-		defer func() { args[1] = word }() // after a Conflict the command runs again
-		return t.call(c, word[at+1:], do)
+		return t.call(c, do)
 	}
 }
 
-// call replays or runs c, whose id has been cut off. It can raise engine.Conflict.
-func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) error {
-	if len(id) == 0 || len(id) > maxID || bytes.IndexByte(id, '@') >= 0 {
+// idIndex returns the index of the argument that has the id of c, or -1 if c has none.
+func idIndex(c *command.Ctx) int {
+	if callsScript(c.Spec) && bytes.IndexByte(c.Args[1], '@') >= 0 {
+		return 1
+	}
+	return -1
+}
+
+func callsScript(s *command.Spec) bool {
+	return s.Group == command.GroupScripting && (s.Name == "fcall" || s.Name == "evalsha")
+}
+
+// parse splits name@ID or name@ID@STAMP. The stamp is 0 if there is none.
+func parse(word []byte) (name, id []byte, stamp int64, ok bool) {
+	name, id, _ = bytes.Cut(word, []byte("@"))
+	id, digits, stamped := bytes.Cut(id, []byte("@"))
+	if stamped {
+		stamp, ok = command.ParseInt(digits)
+		if !ok || stamp < 1 {
+			return nil, nil, 0, false
+		}
+	}
+	return name, id, stamp, len(id) > 0 && len(id) <= maxID
+}
+
+// call replays c, which has an id, or runs do with the id cut off. It can raise engine.Conflict.
+func (t *Table) call(c *command.Ctx, do command.Handler) error {
+	args, at := c.Args, idIndex(c)
+	word := args[at]
+	name, id, stamp, ok := parse(word)
+	if !ok {
 		return errSyntax
 	}
 	user, debugging := t.Caller(c.Client)
@@ -116,18 +144,26 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		return errState
 	}
 	key := t.enter(id, user)
-	defer func() { t.depth-- }()
+	args[at] = name
+	defer func() {
+		t.depth--
+		args[at] = word // after a Conflict the command runs again
+	}()
 
 	ttl, memory := t.Limits()
 	sum := t.fingerprint(c)
-	if r, ok := t.queue().Get(key); ok && r.Time+ttl > t.KS.Now() {
-		if len(r.Value) < headerSize || binary.LittleEndian.Uint64(r.Value) != sum {
+	r, found := t.queue().Get(key)
+	if found && r.Time+ttl > t.KS.Now() {
+		switch stored, ok := decodeRecord(r.Value); {
+		case stored.yieldsTo(stamp):
+		case !ok || stored.sum != sum:
 			return errMismatch
+		default:
+			t.replayed++
+			return stored.replay(out)
 		}
-		t.replayed++
-		return replay(out, int(r.Value[headerSize-1]), r.Value[headerSize:])
 	}
-	flags := c.Spec.CallFlags(c.Args)
+	flags := c.Spec.CallFlags(args)
 	if flags&command.MayReplicate == 0 { // no-writes
 		return do(c)
 	}
@@ -136,35 +172,75 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		return errReleased // a copy that was delayed on its way
 	}
 	diskFull := c.Env.RefuseWrites != nil && c.Env.Removals == command.AllRemovals
-	if err := t.admit(s, user, memory, diskFull, flags&command.DenyOOM != 0); err != nil {
+	replaces := s.holdsRecord || found && r.Time+ttl > t.KS.Now()
+	if err := t.admit(s, user, memory, diskFull, replaces, flags&command.DenyOOM != 0); err != nil {
 		if err == errFull || err == errDisk {
 			t.refused++
 		}
 		return err
 	}
 
-	place, longest := placeOf(c.Args), maxReply
-	if diskFull {
-		longest = maxReplyOnFullDisk
-	}
+	place, result := placeOf(args), record{sum: sum, proto: out.Proto()}
 	written, touches, messages := command.BeginDraft(out), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
-		return err // safe to run again; a record would make every cache hit wait for the disk
+		if stamp == 0 || notStarted(err) || t.KS.RequireFormat(storeformat.V14) != nil {
+			return err
+		}
+		result.stamp = stamp
 	}
 	failure := command.BeginDraft(out)
 	if err != nil {
 		out.Error(err.Error())
 	}
-	t.scratch = append(binary.LittleEndian.AppendUint64(t.scratch[:0], sum), byte(out.Proto()))
-	if reply := written.Bytes(); len(reply) <= longest && !out.Full(0) {
-		t.scratch = append(t.scratch, reply...)
+	if reply := written.Bytes(); len(reply) <= longestReply(diskFull) && !out.Full(0) {
+		result.reply = reply
 	}
+	t.scratch = result.append(t.scratch[:0])
 	failure.TakeBack() // command.Call writes the error
 	now := max(1, t.KS.Now())
 	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: now, Place: place})
 	t.advance(s, now)
 	return err
+}
+
+// notStarted reports whether err says that a call could not start for now. That is no answer to the call, so it is not recorded, and
+// the same copy may be sent again: after NOSCRIPT, for example, once the script is loaded.
+func notStarted(err error) bool {
+	switch err {
+	case command.ErrNoScript, command.ErrNoFunction, command.ErrOOM, command.ErrScriptDisk, command.ErrScriptReplica, command.ErrNoReplicas:
+		return true
+	}
+	return false
+}
+
+func longestReply(diskFull bool) int {
+	if diskFull {
+		return maxReplyOnFullDisk
+	}
+	return maxReply
+}
+
+// Refuse records reason as the reply to c, if c has a stamp. The server calls it after a rollback that took the record of c with it, as
+// when a trigger refuses the write. It returns the error to reply, which is NOCALLID if there is no room for the record. It can raise
+// engine.Conflict.
+func (t *Table) Refuse(c *command.Ctx, reason command.Error) command.Error {
+	at := idIndex(c)
+	out, buffered := c.Reply.(command.Buffered)
+	if at < 0 || !buffered {
+		return reason
+	}
+	if _, _, stamp, _ := parse(c.Args[at]); stamp == 0 {
+		return reason
+	}
+	draft, replayed := command.BeginDraft(out), t.replayed
+	err := t.call(c, func(*command.Ctx) error { return reason })
+	draft.TakeBack() // a transaction may have held a repeat, whose record stays as it is
+	t.replayed = replayed
+	if err == errFull || err == errDisk {
+		return err.(command.Error)
+	}
+	return reason
 }
 
 // placeOf makes a record move with the call's first key, to which a retry is routed. A call without keys has no slot.

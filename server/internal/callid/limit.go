@@ -10,11 +10,11 @@ import (
 // minSessionRoom is for about 1,000 sessions.
 const minSessionRoom = 256 << 10
 
-// admit makes sure that one more record can be stored.
+// admit makes sure that one more record can be stored. replaces says that it takes the place of another.
 //
 // A session takes little and gives it back, so it may exceed the limit by a quarter, and can drain a full disk. Otherwise a burst of
 // other ids would stop every lock, limiter and cache of the client packages.
-func (t *Table) admit(s session, user string, limit int64, diskFull, addsData bool) error {
+func (t *Table) admit(s session, user string, limit int64, diskFull, replaces, addsData bool) error {
 	inSession := s.number > 0
 	switch {
 	case t.KS.Linked() || t.KS.Following:
@@ -26,8 +26,8 @@ func (t *Table) admit(s session, user string, limit int64, diskFull, addsData bo
 	case inSession:
 		limit += max(limit/4, minSessionRoom)
 	}
-	// Beyond that, a session can replace its record, which may grow, and finish work: settle a hold or release a lock.
-	if (s.holdsRecord || inSession && !addsData) && t.queue().Users().Held(user) < 2*limit || t.hasRoom(user, limit) {
+	// Beyond that, a call can replace a record, which may grow, and a session can finish work: settle a hold or release a lock.
+	if (replaces || inSession && !addsData) && t.queue().Users().Held(user) < 2*limit || t.hasRoom(user, limit) {
 		return nil
 	}
 	return errFull

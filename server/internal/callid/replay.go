@@ -9,19 +9,22 @@ import (
 	"github.com/evald/evald/internal/wire/reply"
 )
 
-func replay(out command.Buffered, proto int, stored []byte) error {
-	if len(stored) > 0 && proto == out.Proto() {
-		if !out.Full(len(stored)) {
-			command.BeginDraft(out).Append(stored)
+func (r record) replay(out command.Buffered) error {
+	if len(r.reply) > 0 && r.proto == out.Proto() {
+		if !out.Full(len(r.reply)) {
+			command.BeginDraft(out).Append(r.reply)
 		}
 		return nil
 	}
-	values, err := reply.Parse(stored)
-	if err != nil || len(values) != 1 {
-		return errNoReply
+	values, err := reply.Parse(r.reply)
+	switch {
+	case err == nil && len(values) == 1:
+		convert(out, values[0])
+		return nil
+	case r.stamp > 0:
+		return errNotRun
 	}
-	convert(out, values[0])
-	return nil
+	return errNoReply
 }
 
 // convert writes v with the types that both versions have.

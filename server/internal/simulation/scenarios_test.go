@@ -82,6 +82,24 @@ func TestCallIDSurvivesFailoverAndRestart(t *testing.T) {
 	})
 }
 
+func TestLateCopyAfterAFailoverAndRestart(t *testing.T) {
+	scenario(t, func(w *world) {
+		leader := w.leader()
+		other := (leader + 1) % machines
+		sleep(time.Second) // the nodes agree on the store format
+		spend := w.ask(other, "SCRIPT", "LOAD",
+			"if redis.call('GET', 'n') + 0 < 8 then return 'no' end return redis.call('DECRBY', 'n', 8)").Text
+		w.want(other, "OK", "SET", "n", "5")
+		w.want(other, "no", "EVALSHA", spend+"@a@7", "0")
+		startLeader := w.kill(leader)
+		w.want(other, "OK", "SET", "n", "10")
+		w.want(other, "no", "EVALSHA", spend+"@a", "0")
+		all(startLeader, w.kill(other), w.kill((other+1)%machines))()
+		w.want(other, "no", "EVALSHA", spend+"@a@6", "0")
+		w.want(other, "2", "EVALSHA", spend+"@a@8", "0")
+	})
+}
+
 // A write from before the outage commits after it. Its timestamp is not the present time.
 func TestTimePassesDuringAnOutage(t *testing.T) {
 	scenario(t, func(w *world) {
