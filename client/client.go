@@ -202,7 +202,7 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 	return v, nil
 }
 
-// call runs a function, and loads it first if the server lacks it.
+// call runs a function. It names the keys once, because every attempt with one call id must have the same.
 func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, write *safecall.SentWrite, keys []string,
 	args []any) (any, error) {
 	state, ok := c.versions.Load(lib.Name)
@@ -213,61 +213,68 @@ func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Libra
 	if !c.opts.Scripts {
 		c.checkVersion(ctx, lib, version)
 	}
-	start := time.Now()
-	v, err := c.send(ctx, f, write, keys, args, false)
+	words := append(make([]any, 0, 3+len(keys)+len(args)), "FCALL", f.Name, len(keys))
 	switch {
-	case err == nil:
-		version.answered()
-	case strings.HasPrefix(err.Error(), "NOSCRIPT"):
-		c.watchdog.Progress()
-		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id
-			c.watchdog.Progress()
-			v, err = c.send(ctx, f, write, keys, args, false)
-		}
-		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
-			v, err = c.send(ctx, f, write, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
-		}
-	case strings.HasPrefix(err.Error(), "ERR Function not found"):
-		c.watchdog.Progress()
-		if err = c.ensure(ctx, lib, start); err == nil {
-			v, err = c.send(ctx, f, write, keys, args, false)
-		}
-	}
-	return v, err
-}
-
-// send makes one request. eval sends the source instead of its digest.
-func (c *Client) send(ctx context.Context, f scripts.Function, write *safecall.SentWrite, keys []string, args []any,
-	eval bool) (any, error) {
-	readonly := write == nil
-	cmd := make([]any, 0, 3+len(keys)+len(args))
-	switch {
-	case eval:
-		cmd = append(cmd, "EVAL", f.Script)
 	case c.opts.Scripts:
-		cmd = append(cmd, "EVALSHA", f.SHA1)
-	case readonly:
-		cmd = append(cmd, "FCALL_RO", f.Name)
-	default:
-		cmd = append(cmd, "FCALL", f.Name)
+		words[0], words[1] = "EVALSHA", f.SHA1
+	case write == nil:
+		words[0] = "FCALL_RO"
 	}
-	cmd = append(cmd, len(keys))
 	for _, k := range keys {
 		name, err := c.locate(ctx, f.Name, k)
 		if err != nil {
 			return nil, err
 		}
-		cmd = append(cmd, name)
+		words = append(words, name)
 	}
-	cmd = appendArgs(cmd, f.Args, args)
-	var v any
-	var err error
-	if readonly {
-		request := redis.NewCmd(ctx, cmd...)
+	words = appendArgs(words, f.Args, args)
+	attempt := func() (any, error) {
+		v, err := c.sendOrLoad(ctx, f, lib, write, words)
+		if err == nil {
+			version.answered()
+		}
+		return v, err
+	}
+	if write == nil {
+		return attempt()
+	}
+	return write.Deliver(ctx, c.rdb, attempt)
+}
+
+// sendOrLoad makes one attempt. If the server lacks the function, it loads that and sends the call again.
+func (c *Client) sendOrLoad(ctx context.Context, f scripts.Function, lib scripts.Library, write *safecall.SentWrite,
+	words []any) (any, error) {
+	start := time.Now()
+	v, err := c.send(ctx, write, words)
+	switch {
+	case err == nil:
+	case strings.HasPrefix(err.Error(), "NOSCRIPT"):
+		c.watchdog.Progress()
+		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id
+			c.watchdog.Progress()
+			v, err = c.send(ctx, write, words)
+		}
+		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
+			// EVAL runs it on the node that lacks it, and keeps it there.
+			v, err = c.send(ctx, write, append([]any{"EVAL", f.Script}, words[2:]...))
+		}
+	case strings.HasPrefix(err.Error(), "ERR Function not found"):
+		c.watchdog.Progress()
+		if err = c.ensure(ctx, lib, start); err == nil {
+			v, err = c.send(ctx, write, words)
+		}
+	}
+	return v, err
+}
+
+// send makes one request. write is nil for a read.
+func (c *Client) send(ctx context.Context, write *safecall.SentWrite, words []any) (v any, err error) {
+	if write == nil {
+		request := redis.NewCmd(ctx, words...)
 		err = c.rdb.Process(ctx, request)
 		v = request.Val()
 	} else {
-		v, err = write.Send(ctx, c.rdb, cmd)
+		v, err = write.Send(ctx, c.rdb, words)
 	}
 	if errors.Is(err, redis.Nil) {
 		return nil, nil

@@ -1,4 +1,4 @@
-// overHttp with the responses of a proxy or a full server. Nothing connects, and no time passes.
+// overHttp with the responses of a proxy or a full server. Nothing connects, and only the client's pauses move its clock.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
@@ -9,7 +9,8 @@ const source = new vm.Script(readFileSync(new URL('../../clients/ts/dist/cjs/fun
 /** Returns a client that gets these responses, and then the last one again. */
 function client(responses, url = 'http://127.0.0.1') {
   const exports = {}, urls = [], delays = [];
-  source.runInNewContext({ exports, URL, AbortController, AbortSignal, TextDecoder, TextEncoder, atob, crypto, Date: { now: () => 1 },
+  const now = () => delays.reduce((sum, ms) => sum + ms, 1);
+  source.runInNewContext({ exports, URL, AbortController, AbortSignal, TextDecoder, TextEncoder, atob, crypto, Date: { now },
     setTimeout: (f, ms) => (delays.push(ms), setImmediate(f)), setInterval() {}, clearInterval() {} });
   const fetch = async (to) => responses[Math.min(urls.push(to), responses.length) - 1]();
   const call = exports.overHttp({ url, token: 't', fetch });
@@ -57,9 +58,10 @@ for (const status of [401, 403, 404, 405, 413, 414, 429, 431]) {
       await assert.rejects(first.write(), { message: notRun, status });
       assert.equal(first.urls.length, 1);
 
-      const later = client([page(502), refusal, ok]); // the first attempt may have run
-      if (status === 429) assert.equal(await later.write(), 1);
-      else await assert.rejects(later.write(), later.unknown);
+      assert.equal(await client([page(502), refusal, ok]).write(), 1); // the first attempt may have run
+      const lasting = client([page(502), refusal]);
+      await assert.rejects(lasting.write(), lasting.unknown);
+      assert.equal(lasting.delays.reduce((sum, ms) => sum + ms), 9420);
     }
   });
 }

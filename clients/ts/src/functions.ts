@@ -4,8 +4,11 @@
 /**
  * Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. `exact` asks for
  * strings as Buffers and integers as strings, as far as the driver can do that for one command. `callId` is from `withCallId`.
+ * A `sheddable` write is not resent after a timeout of the driver, which would add to the server's backlog.
  */
-export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: boolean, callId?: string) => Promise<unknown>) & {
+export type Call = ((
+  name: string, keys: string[], args: string[], reads: boolean, exact?: boolean, callId?: string, sheddable?: boolean,
+) => Promise<unknown>) & {
   /** Yields the reply of a read-only function, and again whenever it changes. */
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
 };
@@ -47,18 +50,42 @@ const host: any = globalThis; // this file compiles without the types of Node or
 const respInteger = 58; // ':', by which node-redis names the type
 const respString = 36; // '$'
 const retryWindow = 10_000; // ms; it ends well before the server may forget an id
-const retryDelays = [20, 80, 320, 1000, 1000, 1000];
-// Errors with which a server turns a call away without running it.
-const idsOff = /^NOCALLID call ids are /;
-const idRejected = /^(NOCALLID call ids are |ERR Function not found$|NOPERM .*'fcall')/;
+const retryDelays = [20, 80, 320, 1000, 1000, 1000]; // ms; a write that may have run repeats the last until its deadline
+// The replies that are not the result of a call. The manual's list of error codes describes them.
+const unconfirmed = /^(UNCONFIRMED |ERR the leader gave no answer)/;
+// With these, a server turns one attempt away. They say nothing about an earlier attempt.
+const idsOff = /^(NOCALLID call ids are |ERR unknown command .[^ ]*@)/;
+const idRejected = /^(ERR Function not found$|NOPERM .*'fcall')/;
+const badId = /^ERR a call id/;
 const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of|ERR the request was not run:) /;
-const denied = /^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) /;
-// Errors of the drivers that can follow a request.
-const disconnected = /^(Socket closed unexpectedly|Command aborted due to connection close|(read|write) E[A-Z]+$|No answer over HTTP)/;
-const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reached the max retries|Disconnects client)/;
+const denied = /^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|DENIED|MISCONF|OOM|MOVED|ASK|CROSSSLOT|BUSY Redis) |^ERR internal error/;
+// node-redis does not show when it writes a command. It has these errors only for one that it has not written.
+const notQueued = /^(The queue is full|The client is (closed|offline)|Timeout waiting for a client|Connection timeout|"arguments\[)/;
+const notWritten = /^(The command was aborted|Command timed out after \d+ms waiting to be sent|(connect|getaddrinfo) E)/;
 
-/** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
-type delivery = { lost: boolean; deadline: number; id?: string };
+const errorMatches = (error: any, ...kinds: (typeof denied)[]): boolean => kinds.some((kind) => kind.test(error?.message));
+
+/** One write, with all its attempts. */
+type delivery = {
+  /** An FCALL, or another command whose first argument is a key. */
+  words: string[];
+  exact: boolean | undefined;
+  idempotent: boolean;
+  sheddable: boolean;
+  /** Until when it may be resent, in Unix ms. */
+  deadline: number;
+  /** The id that it was last sent with. */
+  id?: string | undefined;
+  /** An attempt may have run, or may still run. */
+  lost?: boolean;
+  /** No resend is possible, because the server takes no id for it. */
+  final?: boolean;
+  /** The last request got the call's result. */
+  answered?: boolean;
+};
+
+/** What is known of one request. `sent` is undefined if the driver does not show it. `socket` is the one that owes the reply. */
+type transmission = { sent?: boolean; socket?: { destroyed: boolean } | undefined; ended?: boolean };
 
 /** A session numbers writes that follow each other. The server releases the id of one when the next arrives. */
 type session = { name: string; calls: number; used: number };
@@ -73,47 +100,80 @@ function takeSession(idle: session[]): session {
 }
 
 /**
+ * The last stamp of the ids with each hash. They belong to the process, because a caller may repeat an id through another client.
+ * One counter for all ids would run ahead of the clock above 1,000 calls a second.
+ */
+const lastStamps: number[] = [];
+
+/** Returns the time in Unix ms, or more if that is not above the id's last stamp. */
+function nextStamp(id: string): number {
+  let hash = 0;
+  for (let i = 0; i < id.length; i++) hash = (31 * hash + id.charCodeAt(i)) % 1024;
+  return (lastStamps[hash] = host.Math.max(host.Date.now(), (lastStamps[hash] ?? 0) + 1));
+}
+
+/**
  * Whether an error is the server's reply. A minifier renames the drivers' classes, so a reply is also known by its error code, or by
  * the command that ioredis attaches to it. @internal
  */
 export function isReply(error: any): boolean {
   if (/^[A-Z][A-Z0-9_-]+( |$)/.test(error?.message ?? '') && error.errno === undefined) return true;
-  if (error?.command?.name && !disconnected.test(error.message)) return true;
+  if (error?.command?.name && !/^Command aborted due to connection close/.test(error.message)) return true;
   for (let e = error; e; e = Object.getPrototypeOf(e)) {
     if (/^(ReplyError|ErrorReply)$/.test(e.constructor?.name)) return true;
   }
   return false;
 }
 
-/** ioredis resends unanswered commands after reconnecting, and cannot exempt one. A PING takes a forbidden resend's place. */
-async function sendGuarded(client: any, method: string, words: string[], d: delivery): Promise<unknown> {
-  let watched = false, unanswered = false, withheld = false;
+/**
+ * Watches a command of ioredis, which resends unanswered commands after reconnecting and cannot exempt one. `name` returns the word that
+ * has the id, for each time that the command is written. A PING takes the place of a command that must not be written any more.
+ */
+function watchCommand(command: any, d: delivery, t: transmission, name: () => string, withheld: () => void): void {
+  const encode = command.toWritable;
+  let watching: unknown;
+  t.sent = false;
+  command.toWritable = (socket: any) => {
+    if (command.reject !== watching) { // not earlier: a Cluster installs its own reject, which follows redirections
+      const reject = command.reject;
+      watching = command.reject = (error: unknown) => {
+        if (isReply(error)) t.socket = undefined;
+        return reject.call(command, error);
+      };
+    }
+    if (t.socket && !t.ended) markLost(d);
+    if (t.ended || (d.lost && !mayResend(d, 0))) {
+      withheld();
+      return '*1\r\n$4\r\nPING\r\n';
+    }
+    t.sent = true;
+    t.socket = socket ?? { destroyed: false };
+    if (d.words[0] === 'FCALL') command.args[0] = name();
+    else command.name = name();
+    return encode.call(command, socket);
+  };
+}
+
+/** Sends a write over ioredis. `watch` gets the driver's command before that is written, if it can be found. */
+function sendWatched(client: any, words: string[], exact: boolean | undefined, watch: (command: any) => void): Promise<unknown> {
+  if (!client.sendCommand || !client.options) return send(client, words, exact);
+  const isCall = words[0] === 'FCALL';
+  if (isCall && client.options.enableAutoPipelining) { // the driver makes the command, and appends it to one of its pipelines
+    const lastCommands = (): unknown[] => [...(client._autoPipelines?.values() ?? [])].map((pipeline) => pipeline._queue?.at(-1));
+    const before = lastCommands(), reply = send(client, words, exact);
+    const command = lastCommands().find((last) => !before.includes(last));
+    if (command) watch(command);
+    return reply;
+  }
   const view = Object.create(client);
+  // The driver finds the keys only of commands that it knows, and it knows none that has an id.
+  if (!isCall) view.options = { ...client.options, keyPrefix: undefined, enableAutoPipelining: false };
   view.sendCommand = (command: any) => {
-    const encode = command.toWritable;
-    command.toWritable = (socket: unknown) => {
-      if (!watched) { // not earlier: a Cluster installs its own reject, which follows redirections
-        const reject = command.reject;
-        command.reject = (error: unknown) => {
-          if (isReply(error)) unanswered = false;
-          return reject.call(command, error);
-        };
-      }
-      d.lost ||= unanswered;
-      watched = unanswered = true;
-      withheld ||= d.lost && host.Date.now() > d.deadline;
-      return withheld ? '*1\r\n$4\r\nPING\r\n' : encode.call(command, socket);
-    };
+    if (!isCall) command.keys = [(command.args[0] = `${client.options.keyPrefix ?? ''}${words[1]}`)];
+    watch(command);
     return client.sendCommand(command);
   };
-  try {
-    const reply = await view[method](...words);
-    if (withheld) throw new host.Error('the connection closed before the reply');
-    return reply;
-  } catch (error) {
-    d.lost ||= unanswered;
-    throw error;
-  }
+  return send(view, words, exact);
 }
 
 const isSentinel = (client: any): boolean => '_execute' in client && ('getMasterNode' in client || 'release' in client);
@@ -126,51 +186,109 @@ export async function memberOf(client: any): Promise<any> {
 }
 
 /** node-redis's Sentinel resends a command after a lost reply, and cannot exempt one. So of a write's errors it sees only READONLY. */
-async function sendToPrimary(sentinel: any, words: string[], options: object): Promise<unknown> {
+async function sendToPrimary(sentinel: any, words: string[], options: object, t: transmission): Promise<unknown> {
+  t.sent = false;
   const { result } = await sentinel._execute(false, async (member: any) => {
+    if (t.ended) return { result: undefined };
+    delete t.sent;
     const result = member.sendCommand(words, { ...sentinel.commandOptions, ...options });
     await result.catch((error: any) => {
-      if (/^READONLY /.test(error?.message)) throw error;
+      if (!/^READONLY /.test(error?.message)) return;
+      t.sent = false;
+      throw error;
     });
     return { result };
   });
   return result;
 }
 
-/** Sends a command over any kind of client. Over a cluster it must be a call of a function. @internal */
-export function send(client: any, words: string[], d?: delivery, exact = false): Promise<unknown> {
+/** Sends a command over any kind of client. Over a cluster it must be a call of a function, or a write. @internal */
+export function send(client: any, words: string[], exact = false, write?: { d: delivery; t: transmission }): Promise<unknown> {
   if ('call' in client) {
-    const guard = d && client.sendCommand && client.options && !client.options.enableAutoPipelining;
     if (exact && client.options?.enableAutoPipelining) { // there, callBuffer of ioredis 5 drops the command's name
       return client[`${words[0]!.toLowerCase()}Buffer`]?.(...words.slice(1)) ?? client.call(...words);
     }
-    const method = exact && client.callBuffer ? 'callBuffer' : 'call';
-    return guard ? sendGuarded(client, method, words, d) : client[method](...words);
+    return client[exact && client.callBuffer ? 'callBuffer' : 'call'](...words);
   }
   // node-redis queues a command for as long as it reconnects.
-  const signal = d?.lost && host.AbortSignal.timeout(host.Math.max(0, d.deadline - host.Date.now()));
+  const signal = write?.d.lost && host.AbortSignal.timeout(host.Math.max(0, write.d.deadline - host.Date.now()));
   const types = exact && { typeMapping: { [respString]: host.Buffer, [respInteger]: String }, returnBuffers: true }; // the last for version 4
   const options = { ...(signal && { signal, abortSignal: signal }), ...types };
   const rest = signal || exact ? [words, options] : [words];
-  if ('masters' in client) return client.sendCommand(words[2] === '0' ? undefined : words[3], !d, ...rest);
-  if (isSentinel(client)) return d ? sendToPrimary(client, words, options) : client.sendCommand(false, ...rest);
+  if ('masters' in client) {
+    const key = write && words[0] !== 'FCALL' ? words[1] : words[2] === '0' ? undefined : words[3];
+    return client.sendCommand(key, !write, ...rest);
+  }
+  if (isSentinel(client)) return write ? sendToPrimary(client, words, options, write.t) : client.sendCommand(false, ...rest);
   return client.sendCommand(...rest);
 }
 
-/** Sends a call; `d` is for a write. Until a reply is lost, it retries only errors that the transport marks as `temporary`. */
-async function deliver(client: unknown, words: string[], d: delivery | undefined, exact?: boolean): Promise<unknown> {
-  const end = host.Date.now() + retryWindow;
-  for (let attempt = 0; ; attempt++) {
+function markLost(d: delivery): void {
+  d.lost = true;
+  d.final ||= d.id === undefined && !d.idempotent;
+}
+
+const mayResend = (d: delivery, delay: number): boolean => !d.final && host.Date.now() + delay <= d.deadline;
+
+const isClosed = (client: any): boolean => client.isOpen === false || client.status === 'end' || client.manuallyClosing === true;
+
+/**
+ * Sends a write once, with `id` unless that is undefined, and records what is known of its fate. `stamps` says whether the request, or a
+ * resend by the driver, has a stamp. That keeps earlier copies from running after this one, even if it writes nothing.
+ */
+async function request(client: any, d: delivery, id: string | undefined, stamps: 'always' | 'resends' | 'never'): Promise<unknown> {
+  const place = d.words[0] === 'FCALL' ? 1 : 0, words = [...d.words], t: transmission = {};
+  const name = (stamped = stamps === 'always' || (stamps === 'resends' && d.lost)): string =>
+    d.words[place]! + (id === undefined ? '' : stamped ? `@${id}@${nextStamp(id)}` : `@${id}`);
+  const isIoredis = 'call' in client;
+  // If ioredis's command cannot be watched, its resends are not seen.
+  words[place] = isIoredis && client.options?.enableAutoPipelining ? name(stamps !== 'never') : name();
+  d.id = id;
+  d.answered = false;
+  let timer: any;
+  try {
+    return await new Promise((resolve, reject) => {
+      const giveUp = () => reject(new host.Error('the connection closed before the reply'));
+      // A driver can hold a command for as long as the server is away.
+      timer = host.setInterval(() => {
+        if (t.socket?.destroyed) giveUp();
+        else if (d.lost && !mayResend(d, 0)) reject(new host.Error('the server did not reply in time'));
+      }, 1000);
+      timer?.unref?.();
+      const watch = (command: unknown) => watchCommand(command, d, t, name, giveUp);
+      (isIoredis ? sendWatched(client, words, d.exact, watch) : send(client, words, d.exact, { d, t })).then(resolve, reject);
+    });
+  } catch (error: any) {
+    if (!isReply(error)) {
+      if (t.sent === undefined ? !errorMatches(error, notQueued, notWritten) : t.socket) markLost(d);
+    } else if (errorMatches(error, unconfirmed) && error.status !== 400) { // with that status of HTTP, it is the function's own error
+      markLost(d);
+    } else {
+      d.answered = t.sent !== false && !errorMatches(error, idsOff, idRejected, badId, transient, denied);
+    }
+    throw error;
+  } finally {
+    t.ended = true;
+    host.clearInterval(timer);
+  }
+}
+
+/**
+ * Repeats `attempt` until the call has a result; `d` is for a write. While the call is known not to have run, only errors that the
+ * transport marks as `temporary` are retried. Once an attempt is unaccounted for, every failure is retried until the deadline, and the only
+ * possible error is an UnknownOutcomeError.
+ */
+async function deliver(client: unknown, d: delivery | undefined, attempt: () => Promise<unknown>): Promise<unknown> {
+  const deadline = d?.deadline ?? host.Date.now() + retryWindow;
+  for (let retries = 0; ; retries++) {
     try {
-      return await send(client, words, d, exact);
+      return await attempt();
     } catch (error: any) {
-      const is = (...kinds: (typeof denied)[]) => kinds.some((kind) => kind.test(error?.message));
-      if (isReply(error) && !is(idRejected, transient, denied)) throw error; // the function's own result
-      if (d) d.lost ||= is(disconnected, abandoned);
-      const delay = retryDelays[attempt] ?? Infinity, next = host.Date.now() + delay;
+      if (d?.answered) throw error;
+      const delay = retryDelays[retries] ?? (d?.lost ? retryDelays[retryDelays.length - 1]! : Infinity);
       if (!d?.lost) {
-        if (!error?.temporary || next > end) throw error;
-      } else if (error?.permanent || !is(disconnected, transient) || next > d.deadline) {
+        if (!error?.temporary || host.Date.now() + delay > deadline) throw error;
+      } else if (!mayResend(d, delay) || isClosed(client) || (d.sheddable && /timeout|timed out/i.test(error?.message))) {
         throw new UnknownOutcomeError(error, d.id);
       }
       await new Promise((resolve) => host.setTimeout(resolve, delay));
@@ -201,48 +319,83 @@ export function over(
     | { masters: unknown; sendCommand(key: string | undefined, reads: boolean, args: string[]): Promise<unknown> },
   { prefix = '' }: { prefix?: string } = {},
 ): Call {
+  return callsOver(client, prefix);
+}
+
+/** As `over`. `load` loads a function that the server lacks, and returns false if it cannot. @internal */
+export function callsOver(client: any, prefix: string, load?: (name: string) => Promise<boolean>): Call {
   const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
   const prefixed = (keys: string[]) => keys.map((key) => start + key);
   const idle: session[] = [];
-  let plainUntil = 0, takesIds = false;
+  // Until these times, functions and other commands are sent without ids, because the server has rejected one.
+  const plainUntil = { calls: 0, commands: 0 }, takesIds = { calls: false, commands: false };
   let trial: Promise<void> | undefined; // a write that may have to be sent again without its id; no call overtakes it
 
   /** Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an empty one. */
-  const knowsIds = (name: string, rest: string[]) => deliver(client, ['FCALL', `${name}@`, ...rest], undefined).then(() => true, (error) => {
-    if (/^ERR a call id/.test(error?.message)) return true;
-    if (idRejected.test(error?.message)) return false;
-    throw error;
+  const knowsIds = ([, name, ...rest]: string[]) =>
+    deliver(client, undefined, () => send(client, ['FCALL', `${name}@`, ...rest])).then(() => true, (error) => {
+      if (errorMatches(error, badId)) return true;
+      if (errorMatches(error, idsOff, idRejected)) return false;
+      throw error;
+    });
+
+  const requestWithId = (d: delivery, id: string, own: boolean) => request(client, d, id, own ? 'always' : 'resends').catch((error) => {
+    if (!errorMatches(error, badId)) throw error;
+    return request(client, d, id, 'never'); // evald 0.8 takes no stamps
   });
 
-  const call: Call = async (name, keys, args, reads, exact, ownId) => {
-    const rest = [String(keys.length), ...prefixed(keys), ...args];
-    const plain = (deadline: number) => deliver(client, ['FCALL', name, ...rest], { lost: false, deadline }, exact);
-    while (trial) await trial;
-    const now = host.Date.now();
-    if (reads) return deliver(client, ['FCALL_RO', name, ...rest], undefined, exact);
-    if (idempotent.includes(name)) return plain(now + retryWindow);
-    if (ownId === undefined && now < plainUntil) return plain(0);
+  /** Makes one attempt, without the id if the server takes none. */
+  const attempt = async (d: delivery, id: string, own: boolean): Promise<unknown> => {
+    const kind = d.words[0] === 'FCALL' ? 'calls' : 'commands', now = host.Date.now();
+    if (!own && !d.lost && now < plainUntil[kind]) return request(client, d, undefined, 'never');
     let endTrial = () => {};
-    if (!takesIds) trial = new Promise((resolve) => (endTrial = () => resolve((trial = undefined))));
-    takesIds = true;
-    const s = ownId === undefined ? takeSession(idle) : undefined;
-    const d = { lost: false, deadline: now + retryWindow, id: s ? `~${s.name}.${++s.calls}` : ownId! };
+    if (!takesIds[kind] && !trial) trial = new Promise((resolve) => (endTrial = () => resolve((trial = undefined))));
+    takesIds[kind] = true;
     try {
-      return await deliver(client, ['FCALL', `${name}@${d.id}`, ...rest], d, exact);
+      return await requestWithId(d, id, own);
     } catch (rejection: any) {
-      if (!idRejected.test(rejection?.message) || (!idsOff.test(rejection.message) && (await knowsIds(name, rest)))) throw rejection;
-      takesIds = false;
-      if (!s) throw new TypeError(`the server takes no call id for this call: ${rejection.message}`);
-      const stopIds = () => (plainUntil = now + 60_000);
-      if (!rejection.message.startsWith('NOPERM')) stopIds();
-      const reply = plain(0);
-      reply.then(stopIds, () => {}); // the permission was missing only for the id
+      if (!errorMatches(rejection, idsOff) && (!errorMatches(rejection, idRejected) || (await knowsIds(d.words)))) throw rejection;
+      takesIds[kind] = false;
+      if (own || d.lost) {
+        d.final = true;
+        throw new TypeError(`the server takes no call id for this call: ${rejection.message}`);
+      }
+      const stopIds = () => (plainUntil[kind] = now + 60_000);
+      if (!/^(NOPERM|ERR unknown command)/.test(rejection.message)) stopIds();
+      const reply = request(client, d, undefined, 'never');
+      reply.then(stopIds, () => {}); // the id was the reason
       return reply;
     } finally {
       endTrial();
+    }
+  };
+
+  /** Makes an attempt. If the server lacks the function, it loads that and makes another. */
+  const loading = (name: string, once: () => Promise<unknown>) => (!load ? once : () => once().catch(async (error) => {
+    if (!isReply(error) || !/Function not found/.test(error.message) || !(await load(name))) throw error;
+    return once();
+  }));
+
+  const write = async (words: string[], exact: boolean | undefined, ownId: string | undefined, sheddable = false): Promise<unknown> => {
+    const name = words[0] === 'FCALL' ? words[1]! : '';
+    const d: delivery = { words, exact, sheddable, idempotent: idempotent.includes(name), deadline: host.Date.now() + retryWindow };
+    if (d.idempotent) return deliver(client, d, loading(name, () => request(client, d, undefined, 'never')));
+    // The server would read what follows an @ as a stamp.
+    if (ownId === '' || ownId?.includes('@')) throw new TypeError('a call id must have 1 to 64 bytes, none of them @');
+    const s = ownId === undefined ? takeSession(idle) : undefined, id = s ? `~${s.name}.${++s.calls}` : ownId!;
+    try {
+      return await deliver(client, d, loading(name, () => attempt(d, id, !s)));
+    } finally {
       // The id of a lost write is never released: the caller may repeat it, or a copy may be in flight.
       if (s && !d.lost) idle.push(Object.assign(s, { used: host.Date.now() }));
     }
+  };
+
+  const call: Call = async (name, keys, args, reads, exact, ownId, sheddable) => {
+    const rest = [name, String(keys.length), ...prefixed(keys), ...args];
+    while (trial) await trial;
+    if (!reads) return write(['FCALL', ...rest], exact, ownId, sheddable);
+    return deliver(client, undefined, loading(name, () => send(client, ['FCALL_RO', ...rest], exact)));
   };
   call.watch = (name, keys, args, options) => follow(client, name, prefixed(keys), args, options);
   return call;
@@ -443,7 +596,7 @@ function httpError(status: number, text: unknown): unknown {
   const fromServer = typeof text === 'string' && (status <= 400 || transient.test(text) || (refused && denied.test(text)));
   const why = `status ${status}${typeof text === 'string' ? `: ${text}` : ''}`;
   const error = fromServer ? new host.Error(text) : refused ? new host.Error(`ERR the request was not run: ${why}`) : noAnswer(text ?? why);
-  return Object.assign(error, { status, permanent: refused && status !== 429, temporary: status >= 500 });
+  return Object.assign(error, { status, temporary: status >= 500 });
 }
 
 /** Returns the result of a response, or throws its error. */

@@ -74,9 +74,10 @@ function gate<Request extends { ip?: string | undefined }>(limiter: Limiter, o: 
     log.failure('requests share one rate limit', 'they have no address; trust your proxy or pass a key');
     return 'unknown';
   };
+  const checker = limiter.sheddable?.() ?? limiter;
   const take = async (id: string, cost: number) => {
     try {
-      return await limiter.take(id, cost);
+      return await checker.take(id, cost);
     } catch (error) {
       if (!refusesWrites(error)) throw error;
       return limiter.countLocally(id, cost, error);

@@ -1,6 +1,6 @@
 import { Account } from './account.js';
 import { budgetCalls } from './budget.js';
-import type { Ratelimit } from './functions.js';
+import { Ratelimit, type Call } from './functions.js';
 import { namespace, tagged } from './keys.js';
 import { Log } from './log.js';
 
@@ -51,6 +51,12 @@ export class Limiter {
     const r = await this.call(this.key(id), cost);
     const retryAfter = !r.limited ? 0 : r.retryAfter < 0 ? Infinity : r.retryAfter;
     return { allowed: !r.limited, limit: r.limit, remaining: r.remaining, retryAfter, resetAfter: r.resetAfter };
+  }
+
+  /** @internal Returns the limiter for a middleware, whose guard must learn of the driver's timeouts. */
+  sheddable(): Limiter {
+    const call: Call = (name, keys, args, reads, exact) => this.functions['call'](name, keys, args, reads, exact, undefined, true);
+    return Object.assign(Object.create(this) as Limiter, { functions: new Ratelimit(call) });
   }
 
   /** @internal Decides on a request that the server has refused to count. */

@@ -1,5 +1,5 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
-import { isReply, libraries, over, send as sendOver, version, type Call } from './functions.js';
+import { callsOver, isReply, libraries, send as sendOver, version, type Call } from './functions.js';
 import { compare, loadedVersion, loadLibrary, type Send } from './library.js';
 
 /** A client of the package ioredis. */
@@ -115,31 +115,30 @@ class VersionChecks {
 }
 
 /**
- * Calls functions, and loads their library if the server has an older one or lacks the function: then the call cannot have run.
+ * Calls functions, and loads their library if the server has an older one or lacks the function.
  * `progress` is told of each reply after which a call is still to be sent.
  */
 export function connect(client: RedisClient, progress: () => void, warn: (message: string, error: unknown) => void = () => {}): Call {
-  const send = over(client);
   const checks = new VersionChecks(client, progress, warn);
   const libraryOf = new Map(Object.entries(libraries).flatMap(([library, l]) => l.functions.map((name) => [name, library] as const)));
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
-  const call: Call = async (name, keys, args, reads, exact, callId) => {
+  const send = callsOver(client, '', async (name) => {
     const library = libraryOf.get(name);
-    if (!library) return send(name, keys, args, reads, exact, callId);
+    if (!library) return false;
+    progress();
+    let loaded = loading.get(library);
+    if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
+    await loaded;
+    return true;
+  });
+  const call: Call = async (name, ...rest) => {
+    const library = libraryOf.get(name);
+    if (!library) return send(name, ...rest);
     const check = checks.before(library);
     if (check) await check;
-    try {
-      const reply = await send(name, keys, args, reads, exact, callId);
-      checks.answered(library);
-      return reply;
-    } catch (error) {
-      if (!isReply(error) || !/Function not found/.test(String(error))) throw error;
-      progress();
-      let loaded = loading.get(library);
-      if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
-      await loaded;
-      return send(name, keys, args, reads, exact, callId);
-    }
+    const reply = await send(name, ...rest);
+    checks.answered(library);
+    return reply;
   };
   call.watch = send.watch!;
   return call;

@@ -41,35 +41,52 @@ func WithCallID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, callIDKey{}, id)
 }
 
-// retryWindow ends well before the server may forget an id.
+// retryWindow is how long a write is resent. It ends well before the server may forget an id.
 const retryWindow = 10 * time.Second
 
-// Errors with which a server turns a call away without running it.
+// The replies that are not the result of a call. docs/reference/errors.md describes them.
 var (
-	idsOff     = regexp.MustCompile(`^NOCALLID call ids are `)
-	idRejected = regexp.MustCompile(`^(NOCALLID call ids are |ERR Function not found$|NOSCRIPT No matching|NOPERM .*'(fcall|evalsha)')`)
+	unconfirmed = regexp.MustCompile(`^(UNCONFIRMED |ERR the leader gave no answer)`)
+	// With the others, a server turns one attempt away. They say nothing about an earlier attempt.
+	idsOff     = regexp.MustCompile(`^(NOCALLID call ids are |ERR unknown command .[^ ]*@)`)
+	idRejected = regexp.MustCompile(`^(ERR Function not found$|NOSCRIPT No matching|NOPERM .*'(fcall|evalsha)')`)
+	badID      = regexp.MustCompile(`^ERR a call id`)
 	transient  = regexp.MustCompile(`^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) `)
-	denied     = regexp.MustCompile(`^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) `)
+	denied     = regexp.MustCompile(`^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|DENIED|MISCONF|OOM|MOVED|ASK|CROSSSLOT|BUSY Redis) |^ERR internal error`)
 )
+
+func errorMatches(err error, kinds ...*regexp.Regexp) bool {
+	for _, kind := range kinds {
+		if err != nil && kind.MatchString(err.Error()) {
+			return true
+		}
+	}
+	return false
+}
 
 // Sender sends writes, with call ids if the server takes them. It is safe for concurrent use.
 type Sender struct {
 	// Observer, if set, is called before a write whose id was rejected is sent again.
 	Observer interface{ Progress() }
 
-	plainUntil atomic.Int64 // Unix ms
-	sessions   callSessions
+	// Until these times, in Unix ms, functions and other commands are sent without ids, because the server has rejected one.
+	plainCallsUntil, plainCommandsUntil atomic.Int64
+	sessions                            callSessions
 }
 
-// SentWrite is one write, with all its attempts.
+// SentWrite is one write, with all its attempts. One goroutine runs Deliver, and another may call Unknown.
 type SentWrite struct {
 	sender     *Sender
 	idempotent bool
 	id         string
 	own        bool        // the caller chose the id
 	session    callSession // of another id
-	plain      atomic.Bool // it was sent without its id
-	lost       atomic.Bool // an attempt went unanswered
+	plain      atomic.Bool // it was last sent without its id
+	lost       atomic.Bool // an attempt may have run, or may still run
+	final      bool        // no resend is possible, because the server takes no id for it
+
+	// The last request got the call's result; or it did not run, for a reason that may pass soon.
+	answered, temporary bool
 }
 
 // Begin gives a write its id, unless it is idempotent.
@@ -92,7 +109,7 @@ func (w *SentWrite) End() {
 	}
 }
 
-// Unknown returns the error of a write whose reply is not waited for any longer. It may be called during Send.
+// Unknown returns the error of a write whose reply is not waited for any longer. It may be called during Deliver.
 func (w *SentWrite) Unknown(cause error) error {
 	w.lost.Store(true)
 	if w.plain.Load() {
@@ -101,79 +118,26 @@ func (w *SentWrite) Unknown(cause error) error {
 	return &UnknownOutcomeError{w.id, cause}
 }
 
-// Send sends FCALL, EVALSHA or EVAL. Its results are those of redis.Cmd.
-func (w *SentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words []any) (any, error) {
-	s, now := w.sender, time.Now().UnixMilli()
-	withID := func(id string) []any { return append([]any{words[0], words[1].(string) + "@" + id}, words[2:]...) }
-	if w.idempotent || !w.own && (words[0] == "EVAL" || now < s.plainUntil.Load()) {
-		return w.deliver(ctx, rdb, words, false)
+// Deliver calls attempt, which uses Send, until the write has a result. It retries in place of go-redis.
+//
+// While the write is known not to have run, only temporary errors are retried, and as often as go-redis would. Once an attempt is
+// unaccounted for, every failure is retried until retryWindow is over, and the only possible error is an UnknownOutcomeError.
+func (w *SentWrite) Deliver(ctx context.Context, rdb redis.UniversalClient, attempt func() (any, error)) (any, error) {
+	if w.own && (w.id == "" || strings.Contains(w.id, "@")) { // the server would read what follows an @ as a stamp
+		return nil, errors.New("a call id must have 1 to 64 bytes, none of them @")
 	}
-	if words[0] == "EVAL" {
-		return nil, errors.New("the script cannot be loaded, and EVAL takes no call id")
-	}
-	v, rejection := w.deliver(ctx, rdb, withID(w.id), true)
-	if rejection == nil || !idRejected.MatchString(rejection.Error()) {
-		return v, rejection
-	}
-	if !idsOff.MatchString(rejection.Error()) {
-		// The function may be missing for the moment. Only a server that knows ids objects to an empty one.
-		s.progress()
-		switch err := rdb.Do(ctx, withID("")...).Err(); {
-		case err == nil || strings.HasPrefix(err.Error(), "ERR a call id"):
-			return nil, rejection
-		case !idRejected.MatchString(err.Error()):
-			return nil, err
+	start := time.Now()
+	for retries, wait := 0, 20*time.Millisecond; ; retries, wait = retries+1, min(4*wait, time.Second) {
+		w.answered, w.temporary = false, false
+		v, err := attempt()
+		if err == nil || w.answered {
+			return v, err
 		}
-	}
-	if w.own {
-		return nil, fmt.Errorf("the server takes no call id for this call: %w", rejection)
-	}
-	s.progress()
-	v, err := w.deliver(ctx, rdb, words, false)
-	if err == nil || !strings.HasPrefix(err.Error(), "NOPERM") { // the id was the reason
-		s.plainUntil.Store(now + 60_000)
-	}
-	return v, err
-}
-
-func (s *Sender) progress() {
-	if s.Observer != nil {
-		s.Observer.Progress()
-	}
-}
-
-// onceCmd is a command that go-redis must not resend.
-type onceCmd struct{ *redis.Cmd }
-
-func (onceCmd) NoRetry() bool { return true }
-
-// deliver retries in place of go-redis, but after a lost reply only if the call has an id or is idempotent.
-func (w *SentWrite) deliver(ctx context.Context, rdb redis.UniversalClient, words []any, hasID bool) (any, error) {
-	w.plain.Store(!hasID)
-	start, lost := time.Now(), false
-	for attempt, wait := 0, 20*time.Millisecond; ; attempt, wait = attempt+1, min(4*wait, time.Second) {
-		cmd := redis.NewCmd(ctx, words...)
-		err := rdb.Process(ctx, onceCmd{cmd})
-		if err == nil {
-			return cmd.Val(), nil
+		retry := w.temporary && retries < maxRetries(rdb)
+		if w.lost.Load() {
+			retry = !w.final && !errors.Is(err, redis.ErrClosed) && err != ctx.Err()
 		}
-		var reply redis.Error
-		var op *net.OpError
-		var broken net.Error
-		retry := false
-		switch text := err.Error(); {
-		case errors.As(err, &reply):
-			retry = transient.MatchString(text)
-			if !retry && !idRejected.MatchString(text) && !denied.MatchString(text) {
-				return nil, err // the function's own result
-			}
-		case errors.As(err, &op) && op.Op == "dial", errors.Is(err, redis.ErrPoolTimeout):
-			retry = true
-		case errors.As(err, &broken), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			lost, retry = true, hasID || w.idempotent
-			w.lost.Store(true)
-		}
-		if retry && attempt < maxRetries(rdb) && time.Since(start)+wait < retryWindow {
+		if retry && time.Since(start)+wait < retryWindow {
 			if cluster, ok := rdb.(*redis.ClusterClient); ok {
 				cluster.ReloadState(ctx)
 			}
@@ -184,12 +148,152 @@ func (w *SentWrite) deliver(ctx context.Context, rdb redis.UniversalClient, word
 				err = fmt.Errorf("%w after %w", ctx.Err(), err)
 			}
 		}
-		if lost {
+		if w.lost.Load() {
 			err = w.Unknown(err)
 		}
 		return nil, err
 	}
 }
+
+// Send makes one attempt. words are FCALL, EVALSHA or EVAL with their arguments, or another command whose first argument is a key.
+// Its results are those of redis.Cmd.
+func (w *SentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words []any) (any, error) {
+	s, now := w.sender, time.Now().UnixMilli()
+	plainUntil := &s.plainCommandsUntil
+	if isScriptCall(words) {
+		plainUntil = &s.plainCallsUntil
+	}
+	needsID := w.own || w.lost.Load()
+	if w.idempotent || !needsID && (words[0] == "EVAL" || now < plainUntil.Load()) {
+		return w.request(ctx, rdb, words, "")
+	}
+	if words[0] == "EVAL" {
+		return nil, errors.New("the script cannot be loaded, and EVAL takes no call id")
+	}
+	v, rejection := w.requestWithID(ctx, rdb, words, needsID)
+	if !errorMatches(rejection, idsOff, idRejected) {
+		return v, rejection
+	}
+	if !errorMatches(rejection, idsOff) {
+		// The function may be missing for the moment. Only a server that knows ids objects to an empty one.
+		s.progress()
+		switch err := rdb.Do(ctx, withIDSuffix(words, "@")...).Err(); {
+		case err == nil || errorMatches(err, badID):
+			return nil, rejection
+		case !errorMatches(err, idsOff, idRejected):
+			return nil, err
+		}
+	}
+	if w.own || w.lost.Load() {
+		w.final = true
+		return nil, fmt.Errorf("the server takes no call id for this call: %w", rejection)
+	}
+	s.progress()
+	v, err := w.request(ctx, rdb, words, "")
+	if !redis.HasErrorPrefix(err, "NOPERM") && !redis.HasErrorPrefix(err, "unknown command") { // the id was the reason
+		plainUntil.Store(now + 60_000)
+	}
+	return v, err
+}
+
+func (s *Sender) progress() {
+	if s.Observer != nil {
+		s.Observer.Progress()
+	}
+}
+
+// requestWithID sends the write with its id. A stamp keeps earlier copies from running after this one, even if it writes nothing.
+func (w *SentWrite) requestWithID(ctx context.Context, rdb redis.UniversalClient, words []any, stamped bool) (any, error) {
+	if stamped {
+		v, err := w.request(ctx, rdb, words, "@"+w.id+"@"+nextStamp(w.id))
+		if !errorMatches(err, badID) { // evald 0.8 takes no stamps
+			return v, err
+		}
+	}
+	return w.request(ctx, rdb, words, "@"+w.id)
+}
+
+// request sends the write once, with suffix after its name, and records what is known of its fate.
+func (w *SentWrite) request(ctx context.Context, rdb redis.UniversalClient, words []any, suffix string) (any, error) {
+	w.plain.Store(suffix == "")
+	words = withIDSuffix(words, suffix)
+	place := namePlace(words) + 1
+	watched := &watchedWord{text: fmt.Sprint(words[place])}
+	words[place] = watched
+	cmd := redis.NewCmd(ctx, words...)
+	if !isScriptCall(words) {
+		cmd.SetFirstKeyPos(1)
+	}
+	err := rdb.Process(ctx, onceCmd{cmd})
+
+	var reply redis.Error
+	var op *net.OpError
+	var network net.Error
+	sends, isReply := watched.sends.Load(), errors.As(err, &reply)
+	_, redirects := rdb.(*redis.ClusterClient)
+	lost := sends > 1 && !redirects // a version of go-redis without NoRetry has resent it
+	w.answered, w.temporary = false, false
+	switch {
+	case err == nil:
+	case isReply && errorMatches(err, unconfirmed):
+		lost = lost || sends > 0
+	case isReply:
+		w.temporary = errorMatches(err, transient)
+		w.answered = sends > 0 && !errorMatches(err, idsOff, idRejected, badID, transient, denied)
+	case errors.As(err, &op) && op.Op == "dial", errors.Is(err, redis.ErrPoolTimeout): // these can follow a redirection
+		w.temporary = true
+	case sends == 0:
+		w.temporary = ctx.Err() == nil && (errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF))
+	case !strings.HasPrefix(err.Error(), "redis: can't marshal"): // the server never gets the end of such a command
+		lost = true
+	}
+	if lost {
+		w.lost.Store(true)
+		w.final = suffix == "" && !w.idempotent
+	}
+	if err != nil {
+		return nil, err
+	}
+	return cmd.Val(), nil
+}
+
+func isScriptCall(words []any) bool {
+	return words[0] == "FCALL" || words[0] == "EVALSHA" || words[0] == "EVAL"
+}
+
+// namePlace returns the index of the word that takes the id: the function, the script or the command.
+func namePlace(words []any) int {
+	if isScriptCall(words) {
+		return 1
+	}
+	return 0
+}
+
+// withIDSuffix returns a copy of words with suffix after the name.
+func withIDSuffix(words []any, suffix string) []any {
+	place := namePlace(words)
+	words = append([]any(nil), words...)
+	words[place] = words[place].(string) + suffix
+	return words
+}
+
+// A watchedWord is an argument that counts how often go-redis has written it to a connection. Hooks and routing use String instead.
+type watchedWord struct {
+	text  string
+	sends atomic.Int32
+}
+
+func (w *watchedWord) String() string { return w.text }
+
+func (w *watchedWord) MarshalBinary() ([]byte, error) {
+	w.sends.Add(1)
+	return []byte(w.text), nil
+}
+
+// onceCmd is a command that go-redis must not resend.
+type onceCmd struct{ *redis.Cmd }
+
+func (onceCmd) NoRetry() bool { return true }
 
 func maxRetries(rdb redis.UniversalClient) int {
 	switch rdb := rdb.(type) {

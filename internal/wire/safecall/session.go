@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,4 +45,23 @@ func (p *callSessions) put(s callSession) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.idle = append(p.idle, s)
+}
+
+// lastStamps has the last stamp of the ids with each hash. It belongs to the process, because a caller may repeat an id through another
+// client. One counter for all ids would run ahead of the clock above 1,000 calls a second.
+var lastStamps [1024]atomic.Int64
+
+// nextStamp returns the time in Unix ms, or more if that is not above the id's last stamp.
+func nextStamp(id string) string {
+	hash := 0
+	for i := range len(id) {
+		hash = (31*hash + int(id[i])) % len(lastStamps)
+	}
+	for {
+		last := lastStamps[hash].Load()
+		stamp := max(time.Now().UnixMilli(), last+1)
+		if lastStamps[hash].CompareAndSwap(last, stamp) {
+			return strconv.FormatInt(stamp, 10)
+		}
+	}
 }

@@ -11,6 +11,9 @@ export default {
       return { unknown: error.message.includes(error.callId), callId: error.callId };
     }
   },
+  'connect.spend': async (evald, { callId }) =>
+    (await named(evald, callId).functions.util
+      .counterBounded({ counter: 'stock', by: -8, min: 0, max: 1000, ttl: 60_000, saturate: false })).added !== 0,
   'connect.charge': (evald, { callId }) => named(evald, callId).balance('ann').run('work', 30, () => {}),
   'connect.score': async (evald, { callId }) => (await named(evald, callId).board('g', 'goals').submit('ann', 1, { op: 'incr' })).score,
 };

@@ -29,4 +29,10 @@ async def charge(app: Any, callId: str) -> None:
     await done(hold.settle(30))
 
 
-OPERATIONS = {"connect.charge": charge, "connect.sequence": sequence, "connect.score": score}
+async def spend(app: Any, callId: str | None = None) -> bool:
+    util = named(app, callId).functions.util
+    reply = await done(util.counter_bounded(counter="stock", by=-8, min=0, max=1000, ttl=60_000, saturate=False))
+    return reply.added != 0
+
+
+OPERATIONS = {"connect.spend": spend, "connect.charge": charge, "connect.sequence": sequence, "connect.score": score}

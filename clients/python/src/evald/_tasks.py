@@ -13,6 +13,8 @@ from typing import Any, Generic, TypeVar
 
 import redis
 
+from evald.functions import _Caller, _caller
+
 T = TypeVar("T")
 
 EXITS: tuple[type[BaseException], ...] = ()
@@ -53,9 +55,10 @@ def outcome(future: Future[T]) -> T:
 
 
 class Job(Generic[T]):
-    """A request in the background. `ended` is called when it is done."""
+    """Work in the background. `ended` is called when it is done."""
 
     def __init__(self, call: Callable[[], T], ended: Callable[[], None]) -> None:
+        self.caller = _Caller()
         future: Future[T] = Future()
         self.done, self.error, self.result = future.done, future.exception, future.result
 
@@ -67,13 +70,23 @@ class Job(Generic[T]):
             ended()
 
         context = contextvars.copy_context()
+        context.run(_caller.set, self.caller)
         try:
             threading.Thread(target=context.run, args=(work,), daemon=True, name="evald request").start()
         except RuntimeError:  # an atexit handler cannot start threads, and may still release a lock
             work()
 
     def cancel(self) -> None:
-        """A thread cannot be stopped: the request runs on until redis-py's own timeout."""
+        """A thread cannot be stopped: the request runs on until redis-py's own timeout. It is not resent."""
+        self.caller.abandon()
+
+
+def timed_out(caller: _Caller) -> redis.TimeoutError:
+    """Stops waiting for a request, and returns its error. That of a write in progress is an UnknownOutcomeError."""
+    why = "the server did not reply in time"
+    caller.gone = True
+    write = caller.abandon()
+    return write.unknown(why) if write else redis.TimeoutError(why)
 
 
 def within(seconds: float, call: Callable[[], T]) -> T:
@@ -81,7 +94,7 @@ def within(seconds: float, call: Callable[[], T]) -> T:
     ended = threading.Event()
     job = Job(call, ended.set)
     if not ended.wait(min(seconds, threading.TIMEOUT_MAX)):
-        raise redis.TimeoutError("the server did not reply in time")
+        raise timed_out(job.caller)
     return job.result()
 
 

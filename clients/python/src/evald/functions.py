@@ -7,6 +7,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import builtins
+import contextvars
 import copy
 import enum
 import json
@@ -44,8 +45,10 @@ _IDEMPOTENT: list[str] = [
 try:
     from redis.exceptions import ConnectionError as _ConnectionError, TimeoutError as _TimeoutError
     from redis.exceptions import ResponseError as _ResponseError
+    from redis import __version__ as _redis_version
 except builtins.ImportError:  # another driver with execute_command
     if not TYPE_CHECKING:
+        _redis_version = ""
         _ConnectionError, _TimeoutError = builtins.ConnectionError, builtins.TimeoutError
 
         class _ResponseError(Exception):
@@ -59,13 +62,21 @@ class UnknownOutcomeError(_ConnectionError, _TimeoutError):
     """Repeat the call with this id to learn the outcome. There is none if the server takes no ids, or the call needs none."""
 
 
-_RETRY_WINDOW = 10  # seconds; it ends well before the server may forget an id
-_RETRIES = 6  # their delays add up to more than a failover
-# Errors with which a server turns a call away without running it. redis-py replaces some codes by classes.
-_IDS_OFF = re.compile(r"ResponseError: NOCALLID call ids are ")
-_ID_REJECTED = re.compile(r"ResponseError: (NOCALLID call ids are |Function not found$)|NoPermissionError: .*'fcall'")
-_TRANSIENT = re.compile(r"(Connection|BusyLoading|ReadOnly|ClusterDown|TryAgain|MasterDown|MasterNotFound)Error")
-_OWN_RESULT = re.compile(r"ResponseError: (?!(NOCALLID|MISCONF|NOREPLICAS|WRONGPASS|BUSY Redis) )")
+_RETRY_WINDOW = 10  # seconds for which a write is resent; it ends well before the server may forget an id
+_CLUSTER_RETRIES = 6  # of a write that has not run; their delays add up to more than a failover
+_REDIS_PY = tuple(int(n) for n in re.findall(r"\d+", _redis_version)[:3])
+
+# The replies that are not the result of a call. The manual's list of error codes describes them. redis-py replaces some codes by classes.
+_UNCONFIRMED = re.compile(r"ResponseError: (UNCONFIRMED |the leader gave no answer)")
+# With these, a server turns one attempt away. They say nothing about an earlier attempt.
+_IDS_OFF = re.compile(r"ResponseError: (NOCALLID call ids are |unknown command .[^ ]*@)")
+_ID_REJECTED = re.compile(r"ResponseError: Function not found$|NoPermissionError: .*'fcall'")
+_BAD_ID = re.compile(r"ResponseError: a call id")
+_DENIED = re.compile(
+    r"(BusyLoading|ReadOnly|ClusterDown|TryAgain|MasterDown|Moved|Ask|ClusterCrossSlot|OutOfMemory|NoPermission|Authentication)Error: "
+    r"|ConnectionError: max number of clients|ResponseError: internal error"
+    r"|ResponseError: (CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|NOCALLID|WRONGPASS|DENIED|MISCONF|OOM|MOVED|ASK|CROSSSLOT|BUSY Redis) "
+)
 
 
 def _is(kind: re.Pattern[str], error: Exception) -> bool:
@@ -107,45 +118,112 @@ class _Session:
         return f"~{self.name}.{self.calls}"
 
 
-class _Fcall(str):
-    """The command name of one write. redis-py cannot exempt a command from its retries, but it encodes the name for every
-    attempt, so a forbidden resend can be stopped here."""
+# The last stamp of the ids with each hash. They belong to the process, because a caller may repeat an id through another client. One
+# counter for all ids would run ahead of the clock above 1,000 calls a second.
+_last_stamps = [0] * 1024
 
-    deadline = 0.0  # for resends
-    call_id: str | None = None
-    sends = 0
-    lost = False
 
-    @staticmethod
-    def of(*, resend: bool, call_id: str | None = None) -> _Fcall:
-        command = _Fcall("FCALL")
-        command.deadline, command.call_id = time.monotonic() + _RETRY_WINDOW if resend else 0, call_id
-        return command
+def _next_stamp(call_id: str) -> int:
+    """Returns the time in Unix ms, or more if that is not above the id's last stamp."""
+    place = builtins.hash(call_id) % len(_last_stamps)
+    stamp = _last_stamps[place] = builtins.max(time.time_ns() // 1_000_000, _last_stamps[place] + 1)
+    return stamp
 
-    def encode(self, encoding: str = "utf-8", errors: str = "strict") -> bytes:
-        self.sends += 1
-        self.lost = self.lost or self.sends > 1
-        if self.lost and time.monotonic() > self.deadline:
+
+class _Write:
+    """One write, with all its attempts. `words` are an FCALL, or another command whose first argument is a key."""
+
+    def __init__(self, words: tuple[Any, ...], call_id: str | None, own: bool) -> None:
+        self.words, self.call_id, self.own = words, call_id, own  # an idempotent write has no id
+        self.deadline = time.monotonic() + _RETRY_WINDOW
+        self.plain = False  # it was last sent without its id
+        self.lost = False  # an attempt may have run, or may still run
+        self.final = False  # it must not be resent: the server takes no id for it, or its caller has stopped waiting
+        self.answered = False  # the last request got the call's result
+
+    def lose(self) -> None:
+        self.lost = True
+        self.final = self.final or self.plain and self.call_id is not None
+
+    def record(self, error: Exception, sent: bool) -> None:
+        """Notes what the error of a request says about its fate."""
+        refused = any(_is(kind, error) for kind in (_IDS_OFF, _ID_REJECTED, _BAD_ID, _DENIED))
+        if not sent or refused or type(error).__name__ == "DataError":  # that is an argument which redis-py cannot encode
+            return
+        if any(kind.__name__ == "ResponseError" for kind in type(error).__mro__) and not _is(_UNCONFIRMED, error):
+            self.answered = True
+        else:
+            self.lose()
+
+    def unknown(self, cause: object) -> UnknownOutcomeError:
+        call_id = None if self.plain else self.call_id
+        error = UnknownOutcomeError(f"outcome unknown: {cause}" + ("" if call_id is None else f" (call id {json.dumps(call_id)})"))
+        error.call_id = call_id
+        return error
+
+    def retry_delay(self, error: Exception, retries: int, cluster: bool) -> float:
+        """Returns the seconds until the next attempt, or raises the call's error.
+
+        While the write is known not to have run, only a cluster's errors are retried, because redis-py does not do that for a named node.
+        Once an attempt is unaccounted for, every failure is retried until the deadline, and the only possible error is UnknownOutcomeError.
+        """
+        delay = min(0.02 * 4.0 ** min(retries, 3), 1.0)
+        in_time = not self.final and time.monotonic() + delay < self.deadline
+        if self.lost and not self.answered:
+            if not in_time or _sheddable.get() and isinstance(error, _TimeoutError):
+                raise self.unknown(error) from error
+            return delay
+        unreachable = cluster and type(error) in (_ConnectionError, _TimeoutError)
+        if in_time and retries < _CLUSTER_RETRIES and (unreachable or type(error).__name__ == "ClusterDownError"):
+            return delay
+        raise error
+
+
+class _Caller:
+    """Whatever waits for the writes of a thread or task, and may stop doing so."""
+
+    def __init__(self) -> None:
+        self.write: _Write | None = None  # the one in progress
+        self.gone = False  # no further write may begin
+
+    def abandon(self) -> _Write | None:
+        """Stops the resends of the write in progress, if there is one, and returns it. Its outcome is now unknown."""
+        write = self.write
+        if write:
+            write.lost = write.final = True
+        return write
+
+
+_caller: contextvars.ContextVar[_Caller | None] = contextvars.ContextVar("evald caller", default=None)
+# If it is set, a write is not resent after a timeout of redis-py, which would add to the server's backlog.
+_sheddable = contextvars.ContextVar("evald sheddable", default=False)
+
+
+class _Word(bytes):
+    """A command's name that redis-py does not split at spaces, which an id may contain."""
+
+    def split(self, *_: Any, **__: Any) -> list[bytes]:
+        return [bytes(self)]
+
+
+class _Command(str):
+    """The command name of one request. redis-py encodes it each time that it sends the request, which shows whether it has done so.
+
+    redis-py cannot exempt a command from its retries, so they are stopped here. The sender resends instead, with a stamp.
+    """
+
+    word: bytes
+    cluster = False
+    sent_at: float | None = None
+
+    def encode(self, *encoding: Any, **__: Any) -> bytes:
+        if encoding:  # it is an argument of COMMAND GETKEYS
+            return str(self).encode()
+        previous, self.sent_at = self.sent_at, time.monotonic()
+        # A RedisCluster sends again to follow a redirection. Before 4.4 it also does so after a lost reply, and then pauses for 0.25 s.
+        if previous is not None and (not self.cluster or _REDIS_PY < (4, 4) and self.sent_at - previous >= 0.25):
             raise RuntimeError("the connection failed before the reply")
-        return b"FCALL"
-
-    def retry_delay(self, error: Exception, attempt: int) -> float:
-        """Returns the seconds until the next attempt, or raises the call's error."""
-        sends, self.sends = self.sends, 0
-        if _is(_OWN_RESULT, error) and not _is(_ID_REJECTED, error):
-            raise error
-        self.lost = self.lost or sends > 0 and type(error) in (_ConnectionError, _TimeoutError)
-        delay = min(0.02 * 4.0**attempt, 1.0)
-        if not self.lost:
-            if attempt < _RETRIES and type(error).__name__ == "ClusterDownError":
-                return delay
-            raise error
-        if sends > 1 or attempt == _RETRIES or not _is(_TRANSIENT, error) or time.monotonic() + delay > self.deadline:
-            named = "" if self.call_id is None else f" (call id {json.dumps(self.call_id)})"
-            unknown = UnknownOutcomeError(f"outcome unknown: {error}{named}")
-            unknown.call_id = self.call_id
-            raise unknown from error
-        return delay
+        return _Word(self.word)
 
 
 class EvaldSender:
@@ -154,7 +232,9 @@ class EvaldSender:
     def __init__(self, client: Any, *, prefix: str = "") -> None:
         self._client = client
         self._prefix = _with_colon(prefix)
-        self._plain_until = 0.0
+        # Until these times, functions and other commands are sent without ids, because the server has rejected one.
+        self._plain_until = {"calls": 0.0, "commands": 0.0}
+        self._cluster = hasattr(type(client), "get_node_from_key")
         self._idle: list[_Session] = []
         self._call_id: str | None = None
 
@@ -172,48 +252,81 @@ class EvaldSender:
         return sender
 
     def execute_command(self, *words: Any) -> Any:
-        if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
-            end = 3 + int(words[2])
-            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
-            words = (*words[:3], *keys, *words[end:])
-        if words[0] != "FCALL":
+        if words[0] not in ("FCALL", "FCALL_RO"):
             return self._send(*words)
-        name, rest = words[1], words[2:]
-        if name in _IDEMPOTENT:
-            return self._deliver(_Fcall.of(resend=True), name, *rest)
-        own_id = self._own_id(name)
-        if own_id is None and time.monotonic() < self._plain_until:
-            return self._deliver(_Fcall.of(resend=False), name, *rest)
-        try:
-            return self._with_id(own_id, name, *rest)
-        except Exception as error:
-            if not _is(_ID_REJECTED, error) or not _is(_IDS_OFF, error) and self._knows_ids(name, *rest):
-                raise
-            if own_id is not None:
-                raise ValueError(f"the server takes no call id for this call: {error}") from error
-            if type(error) is _ResponseError:  # a permission may also be missing without the id
-                self._plain_until = time.monotonic() + 60
-        reply = self._deliver(_Fcall.of(resend=False), name, *rest)
-        self._plain_until = time.monotonic() + 60
-        return reply
+        end = 3 + int(words[2])
+        keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
+        words = (*words[:3], *self._locate(words[1], keys), *words[end:])
+        if words[0] == "FCALL_RO":
+            return self._attempt(words, None)
+        if words[1] in _IDEMPOTENT:
+            return self._deliver(_Write(words, None, False))
+        return self._write(words, self._own_id(words[1]))
 
     def _own_id(self, function: str) -> str | None:
         return self._call_id
 
-    def _with_id(self, own_id: str | None, name: str, *rest: Any) -> Any:
+    def _locate(self, function: str, keys: list[Any]) -> list[Any]:
+        """Returns the names that keys, which have the prefix, have on the server."""
+        return keys
+
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return [self._prefix.encode() + key for key in keys]
+
+    def _write(self, words: tuple[Any, ...], own_id: str | None) -> Any:
         if own_id is not None:
-            return self._deliver(_Fcall.of(resend=True, call_id=own_id), f"{name}@{own_id}", *rest)
+            if not own_id or "@" in own_id:  # the server would read what follows an @ as a stamp
+                raise ValueError("a call id must have 1 to 64 bytes, none of them @")
+            return self._deliver(_Write(words, own_id, True))
         session = _Session.take(self._idle)
-        command = _Fcall.of(resend=True, call_id=session.next_id())
+        write = _Write(words, session.next_id(), False)
         try:
-            return self._deliver(command, f"{name}@{command.call_id}", *rest)
-        except builtins.BaseException as error:
-            command.lost = command.lost or not isinstance(error, Exception)  # cancelled
-            raise
+            return self._deliver(write)
         finally:
-            if not command.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
+            if not write.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
                 session.used = time.time()
                 self._idle.append(session)
+
+    def _deliver(self, write: _Write) -> Any:
+        caller, retries = _caller.get() or _Caller(), 0
+        caller.write = write
+        try:
+            if caller.gone:
+                raise _TimeoutError("the server did not reply in time")
+            while True:
+                try:
+                    return self._attempt(write.words, write)
+                except Exception as error:
+                    time.sleep(write.retry_delay(error, retries, self._cluster))
+                    if write.final:
+                        raise write.unknown(error) from error
+                retries += 1
+        except builtins.BaseException as error:
+            write.lost = write.lost or not isinstance(error, Exception)  # cancelled
+            raise
+        finally:
+            caller.write = None
+
+    def _attempt(self, words: tuple[Any, ...], write: _Write | None) -> Any:
+        """Makes one attempt, without the id if the server takes none. `write` is None for a read."""
+        if write is None:
+            return self._send(*words)
+        kind, needs_id = "calls" if words[0] == "FCALL" else "commands", write.own or write.lost
+        if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
+            return self._request(write, "")
+        try:
+            return self._request_with_id(write, write.call_id, needs_id)
+        except Exception as error:
+            if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or self._knows_ids(*words[1:])):
+                raise
+            if write.own or write.lost:
+                write.final = True
+                raise ValueError(f"the server takes no call id for this call: {error}") from error
+            if type(error) is _ResponseError and "unknown command" not in str(error):  # else it may fail without the id too
+                self._plain_until[kind] = time.monotonic() + 60
+        reply = self._request(write, "")
+        self._plain_until[kind] = time.monotonic() + 60
+        return reply
 
     def _knows_ids(self, name: str, *rest: Any) -> bool:
         """Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an
@@ -221,23 +334,37 @@ class EvaldSender:
         try:
             self._send("FCALL", f"{name}@", *rest)
         except Exception as error:
-            if _is(_ID_REJECTED, error):
+            if _is(_IDS_OFF, error) or _is(_ID_REJECTED, error):
                 return False
-            if not str(error).startswith("a call id"):
+            if not _is(_BAD_ID, error):
                 raise
         return True
 
-    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
-        return [self._prefix.encode() + key for key in keys]
-
-    def _deliver(self, command: _Fcall, *words: Any) -> Any:
-        attempt = 0
-        while True:
+    def _request_with_id(self, write: _Write, call_id: str, stamped: bool) -> Any:
+        """A stamp keeps earlier copies from running after this one, even if it writes nothing."""
+        if stamped:
             try:
-                return self._send(command, *words)
+                return self._request(write, f"@{call_id}@{_next_stamp(call_id)}")
             except Exception as error:
-                time.sleep(command.retry_delay(error, attempt))
-            attempt += 1
+                if not _is(_BAD_ID, error):  # evald 0.8 takes no stamps
+                    raise
+        return self._request(write, f"@{call_id}")
+
+    def _request(self, write: _Write, suffix: str) -> Any:
+        """Sends a write once, with `suffix` after its name, and records what is known of its fate."""
+        name, *rest = write.words
+        if name == "FCALL":
+            rest[0] += suffix
+        word = name if name == "FCALL" else name + suffix
+        watched = hasattr(type(self._client), "get_encoder")  # another driver may not encode the name
+        command = _Command(name if watched else word)  # redis-py finds keys and reply callbacks by the bare name
+        command.word, command.cluster = word.encode(), self._cluster
+        write.plain, write.answered = not suffix, False
+        try:
+            return self._send(command, *rest)
+        except Exception as error:
+            write.record(error, sent=command.sent_at is not None or not watched)
+            raise
 
     def _send(self, command: str, *words: Any) -> Any:
         encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
@@ -248,11 +375,11 @@ class EvaldSender:
 
     def _route(self, command: str, *words: Any, **options: Any) -> Any:
         client = self._client
-        if not hasattr(type(client), "get_node_from_key"):
+        if not self._cluster:
             return client.execute_command(command, *words, **options)
-        # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
-        node = client.get_node_from_key(words[2] if words[1] else "")
-        return client.execute_command(command.encode().decode(), *words, target_nodes=node, **options)
+        # A RedisCluster does not retry on a named node, but it does follow redirections.
+        key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
+        return client.execute_command(command, *words, target_nodes=client.get_node_from_key(key), **options)
 
 
 class AsyncEvaldSender:
@@ -261,7 +388,9 @@ class AsyncEvaldSender:
     def __init__(self, client: Any, *, prefix: str = "") -> None:
         self._client = client
         self._prefix = _with_colon(prefix)
-        self._plain_until = 0.0
+        # Until these times, functions and other commands are sent without ids, because the server has rejected one.
+        self._plain_until = {"calls": 0.0, "commands": 0.0}
+        self._cluster = hasattr(type(client), "get_node_from_key")
         self._idle: list[_Session] = []
         self._call_id: str | None = None
 
@@ -279,48 +408,81 @@ class AsyncEvaldSender:
         return sender
 
     async def execute_command(self, *words: Any) -> Any:
-        if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
-            end = 3 + int(words[2])
-            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
-            words = (*words[:3], *keys, *words[end:])
-        if words[0] != "FCALL":
+        if words[0] not in ("FCALL", "FCALL_RO"):
             return await self._send(*words)
-        name, rest = words[1], words[2:]
-        if name in _IDEMPOTENT:
-            return await self._deliver(_Fcall.of(resend=True), name, *rest)
-        own_id = self._own_id(name)
-        if own_id is None and time.monotonic() < self._plain_until:
-            return await self._deliver(_Fcall.of(resend=False), name, *rest)
-        try:
-            return await self._with_id(own_id, name, *rest)
-        except Exception as error:
-            if not _is(_ID_REJECTED, error) or not _is(_IDS_OFF, error) and await self._knows_ids(name, *rest):
-                raise
-            if own_id is not None:
-                raise ValueError(f"the server takes no call id for this call: {error}") from error
-            if type(error) is _ResponseError:  # a permission may also be missing without the id
-                self._plain_until = time.monotonic() + 60
-        reply = await self._deliver(_Fcall.of(resend=False), name, *rest)
-        self._plain_until = time.monotonic() + 60
-        return reply
+        end = 3 + int(words[2])
+        keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
+        words = (*words[:3], *await self._locate(words[1], keys), *words[end:])
+        if words[0] == "FCALL_RO":
+            return await self._attempt(words, None)
+        if words[1] in _IDEMPOTENT:
+            return await self._deliver(_Write(words, None, False))
+        return await self._write(words, self._own_id(words[1]))
 
     def _own_id(self, function: str) -> str | None:
         return self._call_id
 
-    async def _with_id(self, own_id: str | None, name: str, *rest: Any) -> Any:
+    async def _locate(self, function: str, keys: list[Any]) -> list[Any]:
+        """Returns the names that keys, which have the prefix, have on the server."""
+        return keys
+
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return [self._prefix.encode() + key for key in keys]
+
+    async def _write(self, words: tuple[Any, ...], own_id: str | None) -> Any:
         if own_id is not None:
-            return await self._deliver(_Fcall.of(resend=True, call_id=own_id), f"{name}@{own_id}", *rest)
+            if not own_id or "@" in own_id:  # the server would read what follows an @ as a stamp
+                raise ValueError("a call id must have 1 to 64 bytes, none of them @")
+            return await self._deliver(_Write(words, own_id, True))
         session = _Session.take(self._idle)
-        command = _Fcall.of(resend=True, call_id=session.next_id())
+        write = _Write(words, session.next_id(), False)
         try:
-            return await self._deliver(command, f"{name}@{command.call_id}", *rest)
-        except builtins.BaseException as error:
-            command.lost = command.lost or not isinstance(error, Exception)  # cancelled
-            raise
+            return await self._deliver(write)
         finally:
-            if not command.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
+            if not write.lost:  # the id of a lost write is never released: the caller may repeat it, or a copy may be in flight
                 session.used = time.time()
                 self._idle.append(session)
+
+    async def _deliver(self, write: _Write) -> Any:
+        caller, retries = _caller.get() or _Caller(), 0
+        caller.write = write
+        try:
+            if caller.gone:
+                raise _TimeoutError("the server did not reply in time")
+            while True:
+                try:
+                    return await self._attempt(write.words, write)
+                except Exception as error:
+                    await asyncio.sleep(write.retry_delay(error, retries, self._cluster))
+                    if write.final:
+                        raise write.unknown(error) from error
+                retries += 1
+        except builtins.BaseException as error:
+            write.lost = write.lost or not isinstance(error, Exception)  # cancelled
+            raise
+        finally:
+            caller.write = None
+
+    async def _attempt(self, words: tuple[Any, ...], write: _Write | None) -> Any:
+        """Makes one attempt, without the id if the server takes none. `write` is None for a read."""
+        if write is None:
+            return await self._send(*words)
+        kind, needs_id = "calls" if words[0] == "FCALL" else "commands", write.own or write.lost
+        if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
+            return await self._request(write, "")
+        try:
+            return await self._request_with_id(write, write.call_id, needs_id)
+        except Exception as error:
+            if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or await self._knows_ids(*words[1:])):
+                raise
+            if write.own or write.lost:
+                write.final = True
+                raise ValueError(f"the server takes no call id for this call: {error}") from error
+            if type(error) is _ResponseError and "unknown command" not in str(error):  # else it may fail without the id too
+                self._plain_until[kind] = time.monotonic() + 60
+        reply = await self._request(write, "")
+        self._plain_until[kind] = time.monotonic() + 60
+        return reply
 
     async def _knows_ids(self, name: str, *rest: Any) -> bool:
         """Tells why an id was rejected. The function may be missing for the moment, and only a server that knows ids objects to an
@@ -328,23 +490,37 @@ class AsyncEvaldSender:
         try:
             await self._send("FCALL", f"{name}@", *rest)
         except Exception as error:
-            if _is(_ID_REJECTED, error):
+            if _is(_IDS_OFF, error) or _is(_ID_REJECTED, error):
                 return False
-            if not str(error).startswith("a call id"):
+            if not _is(_BAD_ID, error):
                 raise
         return True
 
-    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
-        return [self._prefix.encode() + key for key in keys]
-
-    async def _deliver(self, command: _Fcall, *words: Any) -> Any:
-        attempt = 0
-        while True:
+    async def _request_with_id(self, write: _Write, call_id: str, stamped: bool) -> Any:
+        """A stamp keeps earlier copies from running after this one, even if it writes nothing."""
+        if stamped:
             try:
-                return await self._send(command, *words)
+                return await self._request(write, f"@{call_id}@{_next_stamp(call_id)}")
             except Exception as error:
-                await asyncio.sleep(command.retry_delay(error, attempt))
-            attempt += 1
+                if not _is(_BAD_ID, error):  # evald 0.8 takes no stamps
+                    raise
+        return await self._request(write, f"@{call_id}")
+
+    async def _request(self, write: _Write, suffix: str) -> Any:
+        """Sends a write once, with `suffix` after its name, and records what is known of its fate."""
+        name, *rest = write.words
+        if name == "FCALL":
+            rest[0] += suffix
+        word = name if name == "FCALL" else name + suffix
+        watched = hasattr(type(self._client), "get_encoder")  # another driver may not encode the name
+        command = _Command(name if watched else word)  # redis-py finds keys and reply callbacks by the bare name
+        command.word, command.cluster = word.encode(), self._cluster
+        write.plain, write.answered = not suffix, False
+        try:
+            return await self._send(command, *rest)
+        except Exception as error:
+            write.record(error, sent=command.sent_at is not None or not watched)
+            raise
 
     async def _send(self, command: str, *words: Any) -> Any:
         encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
@@ -355,16 +531,16 @@ class AsyncEvaldSender:
 
     async def _route(self, command: str, *words: Any, **options: Any) -> Any:
         client = self._client
-        if not hasattr(type(client), "get_node_from_key"):
+        if not self._cluster:
             return await client.execute_command(command, *words, **options)
-        # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
+        # A RedisCluster does not retry on a named node, but it does follow redirections.
         try:
             await client.initialize()
         except builtins.IndexError:  # redis-py 7 keeps the old roles of known nodes, and so finds no primary after a failover
             client.nodes_manager.nodes_cache.clear()
             await client.initialize()
-        node = client.get_node_from_key(words[2] if words[1] else "")
-        return await client.execute_command(command.encode().decode(), *words, target_nodes=node, **options)
+        key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
+        return await client.execute_command(command, *words, target_nodes=client.get_node_from_key(key), **options)
 
 
 class FunctionError(_ResponseError):

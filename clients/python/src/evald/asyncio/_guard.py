@@ -13,7 +13,7 @@ from redis import exceptions
 from evald._log import Log
 from evald._watchdog import Waiter
 from evald.asyncio._tasks import Event, Job, Ticker, outcome
-from evald.functions import UnknownOutcomeError
+from evald.functions import UnknownOutcomeError, _sheddable
 from evald.values import Time, ms
 
 T = TypeVar("T")
@@ -181,6 +181,7 @@ class Guard:
     async def _check(self, request: Callable[[], Awaitable[T]]) -> T:
         """Makes the request of a rate limit, and raises _TurnedAwayError if it can be sent again."""
         self._log.capacity.prefer_open_connections()
+        outer = _sheddable.set(True)  # the watchdog must learn of redis-py's timeouts
         try:
             return await request()
         except Exception as error:
@@ -194,6 +195,8 @@ class Guard:
             if full or await self._is_server_full():
                 raise _TurnedAwayError from error
             raise
+        finally:
+            _sheddable.reset(outer)
 
     async def _is_server_full(self) -> bool:
         """Asks the server. Recent evidence counts too, because a connection may have become free since the refusal."""

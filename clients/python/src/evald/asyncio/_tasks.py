@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import Any, Generic, TypeVar
 
-import redis
-
 from evald._lease import GRACE
+from evald._tasks import timed_out
+from evald.functions import _Caller, _caller
 
 T = TypeVar("T")
 
@@ -47,12 +47,17 @@ async def pause(ms: float) -> None:
 
 async def within(seconds: float, call: Callable[[], Awaitable[T]]) -> T:
     """Makes a request, and stops waiting for it after that time. The client may have no socket_timeout."""
-    task = asyncio.ensure_future(call())
+    caller = _Caller()
+    outer = _caller.set(caller)
+    try:
+        task = asyncio.ensure_future(call())  # it has a copy of the context
+    finally:
+        _caller.reset(outer)
     task.add_done_callback(_see)
     try:
         await asyncio.wait([task], timeout=seconds)
         if not task.done():
-            raise redis.TimeoutError("the server did not reply in time")
+            raise timed_out(caller)
         return task.result()
     finally:
         task.cancel()

@@ -211,11 +211,12 @@ class Connection(functions.AsyncEvaldSender):
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return self._slots.as_last_located("lb_top", super()._live_keys(keys))  # Board.watch has just called it
 
+    async def _locate(self, function: str, keys: list[Any]) -> list[Any]:
+        if function not in _LIBRARY_OF:
+            return keys
+        return await self._slots.locate(function, [functions._text(key) for key in keys])
+
     async def _send(self, command: str, *words: Any) -> Any:
-        if command in ("FCALL", "FCALL_RO") and (function := str(words[0]).partition("@")[0]) in _LIBRARY_OF:
-            end = 2 + int(words[1])
-            keys = await self._slots.locate(function, [functions._text(key) for key in words[2:end]])
-            words = (*words[:2], *keys, *words[end:])
         try:
             return await super()._send(command, *words)
         except ResponseError as error:
@@ -223,22 +224,25 @@ class Connection(functions.AsyncEvaldSender):
                 self._progress()
             raise
 
+    async def _attempt(self, words: tuple[Any, ...], write: functions._Write | None) -> Any:
+        try:
+            return await super()._attempt(words, write)
+        except ResponseError as error:
+            if "Function not found" not in str(error) or words[1] not in _LIBRARY_OF:
+                raise
+        library = _LIBRARY_OF[words[1]]
+        await self._loading.run(library, lambda: load(self._client, library))
+        return await super()._attempt(words, write)
+
     async def execute_command(self, *words: Any) -> Any:
         library = _LIBRARY_OF.get(words[1], "")
         if not library:
             return await super().execute_command(*words)
         if time.monotonic() >= self._due.get(library, -math.inf):
             await self._check_version(library)
-        try:
-            reply = await super().execute_command(*words)
-        except ResponseError as error:
-            if "Function not found" not in str(error):  # otherwise the call cannot have run
-                raise
-        else:
-            self._due.setdefault(library, time.monotonic() + _CHECK_RETRY)  # the server answers, though the check fails
-            return reply
-        await self._loading.run(library, lambda: load(self._client, library))
-        return await super().execute_command(*words)
+        reply = await super().execute_command(*words)
+        self._due.setdefault(library, time.monotonic() + _CHECK_RETRY)  # the server answers, though the check fails
+        return reply
 
     async def _check_version(self, library: str) -> None:
         """Upgrades a library before its first call, and later in the background. A failure does not fail the call."""
