@@ -44,7 +44,7 @@ func writtenKeys(commands *command.Table, args []string) (keys []string, writes 
 	}
 	request := monitorlog.Request{Args: args}
 	if !request.IsScript() && !strings.EqualFold(args[0], "fcall") {
-		spec, err := commands.Resolve(words)
+		spec, _, err := commands.ResolveWithID(words)
 		if err != nil {
 			return args[1:], true
 		}

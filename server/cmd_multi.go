@@ -145,7 +145,7 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command
 	x.Reply.Array(len(queue))
 	for _, q := range queue {
 		from := c.out.Mark()
-		x.Spec, x.Args, x.Mode = q.Spec, q.Args, command.InMulti
+		x.Spec, x.Args, x.HasID, x.Mode = q.Spec, q.Args, q.HasID, command.InMulti
 		err := c.Allowed(x)
 		if err != nil {
 			x.Reply.Error(c.User.Check(q.Spec, q.Args).Revoked())
@@ -163,7 +163,7 @@ func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []session.Command
 			break
 		}
 	}
-	x.Spec, x.Args, x.Mode = spec, args, command.FromClient
+	x.Spec, x.Args, x.HasID, x.Mode = spec, args, false, command.FromClient
 	return failed
 }
 
@@ -190,10 +190,10 @@ func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []session.Command
 func (t *transactions) refuseCalls(x *command.Ctx, queue []session.Command, reason command.Error) {
 	spec, args := x.Spec, x.Args
 	for _, q := range queue {
-		x.Spec, x.Args = q.Spec, q.Args
+		x.Spec, x.Args, x.HasID = q.Spec, q.Args, q.HasID
 		t.callIDs.Refuse(x, reason)
 	}
-	x.Spec, x.Args = spec, args
+	x.Spec, x.Args, x.HasID = spec, args, false
 }
 
 // cloneArgs copies arguments out of the connection's buffer.

@@ -199,7 +199,7 @@ func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 			shard = int(s.shards.Network().Topology().Owner[slot])
 		}
 	case err == nil && shard != 0 && c.slot == noSlot &&
-		(x.Spec == s.specs.exec && c.Tx.HasScript() || s.rest.uses[x.Spec] == runsScript && !c.Tx.Open):
+		(x.Spec == s.specs.exec && (c.Tx.HasScript() || c.Tx.HasID()) || (s.rest.uses[x.Spec] == runsScript || x.HasID) && !c.Tx.Open):
 		shard = 0
 	default:
 		return false

@@ -5,9 +5,11 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/delay"
+	"github.com/evald/evald/server/internal/callid"
 	"github.com/evald/evald/server/internal/output"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/route"
+	"github.com/evald/evald/server/internal/session"
 )
 
 // The way of one command, from top to bottom:
@@ -104,7 +106,7 @@ func (s *Server) execute(c *conn, args [][]byte) {
 		c.flags |= isMuted
 	}
 	x := &s.ctx
-	x.Spec, x.Args = nil, args
+	x.Spec, x.Args, x.HasID = nil, args, false
 	s.running.told, s.running.preemptedAt, s.running.away, s.running.collected = told{}, 0, 0, nil
 	if c.runsCommands() {
 		s.dispatch(c, x, from)
@@ -149,7 +151,7 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	case s.indexWaits.concerns(c) && s.busy.depth == 0 && s.indexWaits.delaysWrite(c, x):
 	case (s.flow.store != nil || s.flow.jammed) && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
-		c.Tx.Queue(x.Spec, cloneArgs(args))
+		c.Tx.Queue(session.Command{Spec: x.Spec, Args: cloneArgs(args), HasID: x.HasID})
 		c.out.Writer().Status("QUEUED")
 		s.gate.hold(c, from, s.settingsTurn(c, x.Spec))
 	case c.peer.merging.proto != 0:
@@ -161,11 +163,14 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	}
 }
 
-// unknown looks the command up and completes x. It rejects a command that does not exist.
+// unknown looks the command up and completes x. It rejects a command that does not exist, or cannot take its call id.
 func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 	spec, err := c.last, error(nil)
 	if !s.table.Repeats(spec, x.Args[0]) { // most connections send the same command many times in a row
-		spec, err = s.table.Resolve(x.Args)
+		spec, x.HasID, err = s.table.ResolveWithID(x.Args)
+		if x.HasID && err == nil {
+			x.HasID, err = callid.Accept(spec, x.Args)
+		}
 	}
 	if err != nil && c.login != nil && string(x.Args[0]) == GuardedChange {
 		spec, err = s.specs.guarded, nil
@@ -294,7 +299,7 @@ func (s *Server) call(c *conn, x *command.Ctx, from output.Mark) {
 	s.ks.RollbackTo(save)
 	s.pushes.drop(mark)
 	c.out.TakeBack(from)
-	s.reject(c, spec, command.ErrUnitTooLarge.Error())
+	s.reject(c, spec, string(s.callIDs.Refuse(x, command.ErrUnitTooLarge)))
 }
 
 // reject replies an error to a command that has not run. Inside MULTI, EXEC will abort the transaction.

@@ -248,6 +248,7 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	}
 	c.DB, c.last, c.slot = s.ks.DB(q.DB), spec, noSlot
 	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.DB, c, spec, q.Args, c.out.Writer(), command.FromClient
+	x.HasID = false
 	if err := command.Check(x); err != nil {
 		return live.Result{Err: err, Retry: err == errPark || err == command.ErrLoading}
 	}

@@ -58,7 +58,7 @@ func (c *conn) protectNext(spec *command.Spec, text string) (applied bool) {
 // refusePostponed refuses the command that c keeps, and lets its next commands run.
 func (c *conn) refusePostponed(text string) {
 	s, from := c.s, c.out.Mark()
-	spec, _ := s.table.Resolve(c.wait.args)
+	spec, _, _ := s.table.ResolveWithID(c.wait.args)
 	c.wait, c.Deadline = waitState{}, 0
 	if spec != nil {
 		spec.Usage().Rejected++

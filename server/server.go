@@ -169,6 +169,7 @@ func New(o Options) (*Server, error) {
 		QueryMemory: s.config.QueryMaxMemory,
 		OnError:     s.stats.CountError,
 		AfterCall:   s.afterCall,
+		CallWithID:  s.callIDs.Command,
 		Memory:      &s.memory,
 		Fits:        s.memory.fits,
 		Redis74:     reports74(s.config),

@@ -117,7 +117,7 @@ func (r *Request) Spec(commands *command.Table) (*command.Spec, [][]byte) {
 	for i, arg := range r.Args {
 		args[i] = []byte(arg)
 	}
-	spec, err := commands.Resolve(args)
+	spec, _, err := commands.ResolveWithID(args)
 	if err != nil {
 		return nil, nil
 	}

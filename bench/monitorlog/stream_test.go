@@ -32,6 +32,18 @@ func TestStream(t *testing.T) {
 	}
 }
 
+func TestStreamCutsTheCallIDOfACommand(t *testing.T) {
+	s, got := open(t, `1.0 [0 a:1] "INCR@a" "n"
+1.0 [0 b:1] "incr@a@7" "n"
+1.0 [0 b:1] "incr@b" "n"`), ""
+	for unit, err := s.Next(); err == nil; unit, err = s.Next() {
+		got += fmt.Sprint(unit[0].Line, unit[0].Args)
+	}
+	if want := "1 [INCR n]3 [incr n]"; got != want || s.Skipped[repeatedID] != 1 {
+		t.Errorf("got %s and skipped %v, want %s and one retry", got, s.Skipped, want)
+	}
+}
+
 func TestStreamReadsAheadLittle(t *testing.T) {
 	s := open(t, strings.Repeat("1.0 [0 a:1] \"get\" \"k\"\n", 3*lookahead))
 	if _, err := s.Next(); err != nil || s.line > lookahead {

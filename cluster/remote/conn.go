@@ -143,12 +143,17 @@ func callsScript(name []byte) bool {
 	return bytes.EqualFold(name[:min(4, len(name))], []byte("eval")) || bytes.EqualFold(name[:min(5, len(name))], []byte("fcall"))
 }
 
+func withoutCallID(name []byte) []byte {
+	name, _, _ = bytes.Cut(name, []byte("@"))
+	return name
+}
+
 // guessSlot may be wrong, which costs a redirection.
 func (r *routedConn) guessSlot(args [][]byte) int {
 	at := len(args)
 	if !callsScript(args[0]) {
 		r.mu.Lock()
-		at = max(1, r.keyAt[string(args[0])])
+		at = max(1, r.keyAt[string(withoutCallID(args[0]))])
 		r.mu.Unlock()
 	} else if len(args) > 3 && string(args[2]) != "0" {
 		at = 3
@@ -260,7 +265,7 @@ func (r *routedConn) answer(q request) (err error) {
 func (r *routedConn) correct(q request, slot int) {
 	args, _ := cutRequest(nil, q.bytes)
 	r.mu.Lock()
-	r.keyAt[string(args[0])] = 1 + slices.IndexFunc(args[1:], func(a []byte) bool { return int(engine.Slot(a)) == slot })
+	r.keyAt[string(withoutCallID(args[0]))] = 1 + slices.IndexFunc(args[1:], func(a []byte) bool { return int(engine.Slot(a)) == slot })
 	r.mu.Unlock()
 	if *r.cluster.owner[slot].Swap(&q.link.addr) == q.link.addr {
 		return

@@ -12,8 +12,11 @@ func Call(c *Ctx) error {
 	}
 	c.parked, c.Counted = false, false
 	c.DB.Reclaim()
-	away := env.Away
-	err := s.Do(c)
+	away, do := env.Away, s.Do
+	if c.HasID {
+		do = env.CallWithID
+	}
+	err := do(c)
 	env.Mark = env.Nanotime()
 	nanos := env.Mark - start - (env.Away - away)
 	if c.parked {

@@ -82,7 +82,11 @@ func Check(c *Ctx) error {
 		}
 	}
 	if env.OutOfMemory || env.RefuseWrites != nil || env.ReadOnlyReplica {
-		err := env.Refuses(s.CallFlags(c.Args))
+		flags := s.CallFlags(c.Args)
+		if c.HasID && c.Mode&Queueing == 0 {
+			flags &^= DenyOOM // a repeat adds no data, and Env.CallWithID checks a first call
+		}
+		err := env.Refuses(flags)
 		if err != nil && err == env.RefuseWrites && env.Removals == OnlyFlushes && c.Mode&Queueing == 0 && !env.ReadOnlyReplica &&
 			(s.full == "flushall" || s.full == "flushdb") {
 			err = nil

@@ -35,6 +35,8 @@ type Ctx struct {
 	Mode   Mode
 	Script *Script // the script of redis.call, or nil
 
+	// HasID says that a call id follows the name in Args[0]. Call then leaves the command to Env.CallWithID. A handler sees neither.
+	HasID bool
 	// Counted is set by a handler whose error is in errorstats already, because a command inside a script
 	// has thrown it.
 	Counted bool
@@ -147,6 +149,8 @@ type Env struct {
 	MaxBulk int
 	// QueryMemory is query-max-memory, the base of a Budget. 0 means no limit.
 	QueryMemory int
+	// CallWithID replays a call that has Ctx.HasID, or runs its handler.
+	CallWithID Handler
 	// OnError is called with the text of every error reply, for errorstats.
 	OnError func(msg string)
 	// AfterCall, if set, is called after every finished call with its duration in ns, for SLOWLOG and LATENCY.

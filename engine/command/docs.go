@@ -279,7 +279,7 @@ func commandList(c *Ctx) error {
 // commandGetKeys replies the keys of a whole call, and for GETKEYSANDFLAGS also how they are used.
 func commandGetKeys(c *Ctx) error {
 	args := c.Args[2:]
-	s, err := c.Env.Table.Resolve(args)
+	s, _, err := c.Env.Table.ResolveWithID(args)
 	if err != nil {
 		return Error("ERR Invalid command specified")
 	}

@@ -163,6 +163,25 @@ func (t *Table) Resolve(args [][]byte) (*Spec, error) {
 	if s == nil {
 		return nil, UnknownCommand(args)
 	}
+	return s.resolve(args)
+}
+
+// ResolveWithID is Resolve for a client's call, whose name may be followed by a call id, as in INCR@ID. hasID reports whether it is.
+func (t *Table) ResolveWithID(args [][]byte) (s *Spec, hasID bool, err error) {
+	s = t.Lookup(args[0])
+	if s == nil {
+		var name []byte
+		name, _, hasID = bytes.Cut(args[0], []byte("@"))
+		if s = t.Lookup(name); s == nil {
+			return nil, false, UnknownCommand(args)
+		}
+	}
+	s, err = s.resolve(args)
+	return s, hasID, err
+}
+
+// resolve returns s, or the subcommand that a call of s names.
+func (s *Spec) resolve(args [][]byte) (*Spec, error) {
 	if s.sub == nil {
 		return s, nil
 	}

@@ -3,6 +3,7 @@ package corpus
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"path/filepath"
 	"strconv"
@@ -65,6 +66,28 @@ func inScript(r *corpus.Remote, client string, args []string) ([]reply.Value, er
 	return r.Do(client, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...))
 }
 
+// twiceWithCallID sends each write that takes a call id twice, with the same id.
+func twiceWithCallID() func(r *corpus.Remote, client string, args []string) ([]reply.Value, error) {
+	table, calls := command.NewTable(command.Families()...), 0
+	return func(r *corpus.Remote, client string, args []string) ([]reply.Value, error) {
+		list := make([][]byte, len(args))
+		for i, a := range args {
+			list[i] = []byte(a)
+		}
+		s, err := table.Resolve(list)
+		if err != nil || s.Flags&(command.Write|command.Blocking|command.Admin) != command.Write || len(s.Keys) == 0 {
+			return r.Do(client, args)
+		}
+		calls++
+		args = append([]string{fmt.Sprint(args[0], "@", calls, "@1")}, args[1:]...)
+		first, err := r.Do(client, args)
+		if err != nil || first[0].Text == "QUEUED" {
+			return first, err
+		}
+		return r.Do(client, args)
+	}
+}
+
 // wrappable tells commands that may run in scripts and transactions, with arguments of the right number: errors about that have
 // texts of their own there.
 func wrappable(args []string) bool {
@@ -77,7 +100,7 @@ func wrappable(args []string) bool {
 }
 
 func TestOverTCP(t *testing.T) {
-	testtier.SlowSubtests(t, "multi", "script")
+	testtier.SlowSubtests(t, "multi", "script", "call-id")
 	bin := proctest.Build(t)
 	list, err := corpus.Glob(files)
 	if err != nil {
@@ -90,7 +113,8 @@ func TestOverTCP(t *testing.T) {
 		name  string
 		resp3 bool
 		by    func(r *corpus.Remote, client string, args []string) ([]reply.Value, error)
-	}{{"resp2", false, direct}, {"resp3", true, direct}, {"multi", false, inMulti}, {"script", false, inScript}} {
+	}{{"resp2", false, direct}, {"resp3", true, direct}, {"multi", false, inMulti}, {"script", false, inScript},
+		{"call-id", true, twiceWithCallID()}} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel() // mostly waiting
 			addr := proctest.Start(t, bin, "--set", "enable-debug-command=yes")
@@ -98,7 +122,7 @@ func TestOverTCP(t *testing.T) {
 				if f.Marked("clock") {
 					continue
 				}
-				if way.name != "resp2" && way.name != "resp3" && (f.Marked("blocks") || f.Marked("server")) {
+				if (way.name == "multi" || way.name == "script") && (f.Marked("blocks") || f.Marked("server")) {
 					continue
 				}
 				run(t, f, remote{&corpus.Remote{Dial: corpus.TCP(addr), RESP3: way.resp3, Clock: true}, way.by}, way.name)

@@ -240,9 +240,12 @@ func probes() map[attribute.ID]probe {
 				s.Try("FCALL seq_block@refused@7 1 calls{m} 1")
 				s.Do("DEL calls{m}")
 				s.Do("FCALL seq_block@first 1 calls{m} 1")
+				s.Do("BITOP@second NOT flipped{m} calls{m}") // its first argument is no key
+				s.Do("DEL flipped{m}")
 			},
 			show: func(c *proctest.Conn) string {
-				return c.Try("FCALL seq_block@first 1 calls{m} 1") + c.Try("FCALL seq_block@refused 1 calls{m} 1")
+				return c.Try("FCALL seq_block@first 1 calls{m} 1") + c.Try("FCALL seq_block@refused 1 calls{m} 1") +
+					c.Try("BITOP@second NOT flipped{m} calls{m}") + c.Try("EXISTS flipped{m}")
 			}},
 		attribute.Code: {set: nothing, show: ask("FCALL version 1 {m}")},
 		attribute.Owners: {

@@ -141,12 +141,15 @@ func TestJobsAndRedis(t *testing.T) {
 		before := old.Info("unexpected_error_replies") // it cannot load the library
 		own.Do("FCALL set 1 k 3600000 x")
 		own.Want("1", "FCALL add@id 1 n")
+		own.Want("1", "INCR@plain m")
+		own.Want("1", "INCR@plain m")
 		verify(own, other)
 		catchUp(own, old)
 		old.Want("1", "GET n")
+		old.Want("1", "GET m")
 		old.expectInfo("unexpected_error_replies", before)
 
-		left := []string{`not moved: 1 waiting job(s) of the timer "remind"`, "not moved: 1 call id(s)", "not moved: libraries that use"}
+		left := []string{`not moved: 1 waiting job(s) of the timer "remind"`, "not moved: 2 call id(s)", "not moved: libraries that use"}
 		mustRefuse(t, old, own, "--back --check", left...)
 		_, end, _ := strings.Cut(mustMigrate(t, old.Addr, own.Addr, "--back", "--force"), "cutover complete")
 		expectOutput(t, end, left...)

@@ -97,7 +97,9 @@ func TestModulePatches(t *testing.T) {
 	primary.awaitInfo("slave1", "online")
 	replica.Do("REPLICAOF NO ONE")
 	primary.Do("BLOB.BOTH k0 k1")
-	primary.Do("BF.ADD filter last")
+	primary.Do("BLOB.BOTH@id k1 k0")
+	primary.Do("BLOB.BOTH@id k1 k0")
+	primary.Do("BF.ADD@other filter last")
 	plain.SetReadDeadline(time.Now().Add(testwait.Timeout))
 	stream := ""
 	for buf := make([]byte, 1<<20); !strings.Contains(stream, "bf.add\r\n$6\r\nfilter\r\n$4\r\nlast"); {
@@ -105,7 +107,8 @@ func TestModulePatches(t *testing.T) {
 		check(t, err)
 		stream += string(buf[:n])
 	}
-	if strings.Count(stream, "BLOB.NAMED\r\n$2\r\nk0\r\n$2\r\nk1\r\n$3\r\n1.5") != 1 || strings.Contains(stream, "RESTORE") {
+	if strings.Count(stream, "BLOB.NAMED\r\n$2\r\nk0\r\n$2\r\nk1\r\n$3\r\n1.5") != 1 || strings.Contains(stream, "RESTORE") ||
+		strings.Count(stream, "BLOB.NAMED\r\n$2\r\nk1\r\n$2\r\nk0") != 1 {
 		t.Errorf("the stream ends with %q", stream[max(0, len(stream)-300):])
 	}
 }

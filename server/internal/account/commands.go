@@ -273,7 +273,7 @@ func (ac *Registry) aclDryRun(x *command.Ctx) error {
 		return command.Error("ERR User '" + string(x.Args[2]) + "' not found")
 	}
 	args := x.Args[3:]
-	spec, err := ac.Env.Table.Resolve(args)
+	spec, _, err := ac.Env.Table.ResolveWithID(args)
 	switch {
 	case err != nil && len(args) == 1 && ac.Env.Table.Lookup(args[0]) != nil:
 		return err // a container without its subcommand

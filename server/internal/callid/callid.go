@@ -1,5 +1,5 @@
-// Package callid makes a retried call apply once. FCALL name@ID and EVALSHA sha@ID commit their reply with their
-// effects, as a record of the hidden database, and a repeat gets that reply. It runs on the event loop.
+// Package callid makes a retried call apply once. FCALL name@ID, EVALSHA sha@ID and commands such as BF.ADD@ID commit their
+// reply with their effects, as a record of the hidden database, and a repeat gets that reply. It runs on the event loop.
 //
 // A call that changes nothing leaves no record, since every cache hit would wait for the disk. A copy of it that was delayed on its way
 // could then run after the caller was told of a refusal. So a client adds a stamp to each resend, as in name@ID@STAMP. A stamped call
@@ -32,7 +32,7 @@ const (
 
 const (
 	errSyntax   command.Error = "ERR a call id must have 1 to 64 bytes, none of them @, and its stamp must be a positive integer"
-	errMismatch command.Error = "CALLID this id was used for a call with another function, database or arguments"
+	errMismatch command.Error = "CALLID this id was used for a call with another command, function, database or arguments"
 	errNoReply  command.Error = "CALLID this call has already run, but its reply was too large to keep"
 	errNotRun   command.Error = "CALLID this call has not run: another copy of it changed nothing, and its reply was too large to keep"
 	errReleased command.Error = "CALLID this id was released by a later call of its session"
@@ -107,7 +107,10 @@ func (t *Table) wrap(s *command.Spec) {
 
 // idIndex returns the index of the argument that has the id of c, or -1 if c has none.
 func idIndex(c *command.Ctx) int {
-	if callsScript(c.Spec) && bytes.IndexByte(c.Args[1], '@') >= 0 {
+	switch {
+	case c.HasID:
+		return 0
+	case callsScript(c.Spec) && bytes.IndexByte(c.Args[1], '@') >= 0:
 		return 1
 	}
 	return -1
@@ -144,10 +147,10 @@ func (t *Table) call(c *command.Ctx, do command.Handler) error {
 		return errState
 	}
 	key := t.enter(id, user)
-	args[at] = name
+	args[at], c.HasID = name, false
 	defer func() {
 		t.depth--
-		args[at] = word // after a Conflict the command runs again
+		args[at], c.HasID = word, at == 0 // after a Conflict the command runs again
 	}()
 
 	ttl, memory := t.Limits()
@@ -164,7 +167,7 @@ func (t *Table) call(c *command.Ctx, do command.Handler) error {
 		}
 	}
 	flags := c.Spec.CallFlags(args)
-	if flags&command.MayReplicate == 0 { // no-writes
+	if flags&(command.Write|command.MayReplicate) == 0 { // no-writes
 		return do(c)
 	}
 	s := t.sessionOf(id, user)
@@ -180,11 +183,11 @@ func (t *Table) call(c *command.Ctx, do command.Handler) error {
 		return err
 	}
 
-	place, result := placeOf(args), record{sum: sum, proto: out.Proto()}
+	place, result := placeOf(c), record{sum: sum, proto: out.Proto()}
 	written, touches, messages := command.BeginDraft(out), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
-		if stamp == 0 || notStarted(err) || t.KS.RequireFormat(storeformat.V14) != nil {
+		if stamp == 0 || notStarted(c.Env, err) || t.KS.RequireFormat(storeformat.V14) != nil {
 			return err
 		}
 		result.stamp = stamp
@@ -206,12 +209,12 @@ func (t *Table) call(c *command.Ctx, do command.Handler) error {
 
 // notStarted reports whether err says that a call could not start for now. That is no answer to the call, so it is not recorded, and
 // the same copy may be sent again: after NOSCRIPT, for example, once the script is loaded.
-func notStarted(err error) bool {
+func notStarted(env *command.Env, err error) bool {
 	switch err {
 	case command.ErrNoScript, command.ErrNoFunction, command.ErrOOM, command.ErrScriptDisk, command.ErrScriptReplica, command.ErrNoReplicas:
 		return true
 	}
-	return false
+	return err != nil && err == env.RefuseWrites
 }
 
 func longestReply(diskFull bool) int {
@@ -244,9 +247,16 @@ func (t *Table) Refuse(c *command.Ctx, reason command.Error) command.Error {
 }
 
 // placeOf makes a record move with the call's first key, to which a retry is routed. A call without keys has no slot.
-func placeOf(args [][]byte) engine.Place {
-	if n, _ := command.ParseInt(args[2]); n > 0 && len(args) > 3 {
-		return engine.With(args[3])
+func placeOf(c *command.Ctx) engine.Place {
+	if callsScript(c.Spec) { // which may have thousands of keys
+		if n, _ := command.ParseInt(c.Args[2]); n > 0 && len(c.Args) > 3 {
+			return engine.With(c.Args[3])
+		}
+		return engine.Stays
+	}
+	var room [8]command.KeyRef
+	if refs, _ := c.Spec.KeyRefs(room[:0], c.Args); len(refs) > 0 {
+		return engine.With(c.Args[refs[0].Arg])
 	}
 	return engine.Stays
 }
@@ -269,8 +279,14 @@ func (t *Table) enter(id []byte, user string) []byte {
 
 // fingerprint hashes what a repeat must not change. It is part of the store format.
 func (t *Table) fingerprint(c *command.Ctx) uint64 {
-	sum := uint64(c.DB.Index())
-	for _, arg := range c.Args[1:] {
+	sum, args := uint64(c.DB.Index()), c.Args[1:]
+	if !callsScript(c.Spec) {
+		sum += xxh3.HashString(c.Spec.FullName()) // the same in any case, and on a node that has renamed the command
+		if c.Spec.Parent() != nil {
+			args = args[1:]
+		}
+	}
+	for _, arg := range args {
 		t.scratch = binary.LittleEndian.AppendUint64(t.scratch[:0], sum)
 		t.scratch = binary.LittleEndian.AppendUint64(t.scratch, xxh3.Hash(arg))
 		sum = xxh3.Hash(t.scratch)

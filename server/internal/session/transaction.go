@@ -23,18 +23,19 @@ type Transaction struct {
 
 // A Command waits for EXEC.
 type Command struct {
-	Spec *command.Spec
-	Args [][]byte
+	Spec  *command.Spec
+	Args  [][]byte
+	HasID bool // as in command.Ctx
 }
 
-// Queue adds a command. The transaction keeps args.
-func (t *Transaction) Queue(spec *command.Spec, args [][]byte) {
-	t.Queued = append(t.Queued, Command{spec, args})
-	for _, a := range args {
+// Queue adds a command. The transaction keeps its arguments.
+func (t *Transaction) Queue(c Command) {
+	t.Queued = append(t.Queued, c)
+	for _, a := range c.Args {
 		t.Bytes += len(a)
 	}
-	t.args += len(args)
-	t.Flags |= spec.CallFlags(args)
+	t.args += len(c.Args)
+	t.Flags |= c.Spec.CallFlags(c.Args)
 }
 
 // Memory returns the bytes that the queued commands take. For short arguments that is many times their length.
@@ -48,6 +49,11 @@ func (t *Transaction) Doomed() bool { return t.Open && t.Aborted }
 // HasScript reports whether a script is among the commands.
 func (t *Transaction) HasScript() bool {
 	return slices.ContainsFunc(t.Queued, func(c Command) bool { return c.Spec.Group == command.GroupScripting })
+}
+
+// HasID reports whether the name of one of the commands has a call id.
+func (t *Transaction) HasID() bool {
+	return slices.ContainsFunc(t.Queued, func(c Command) bool { return c.HasID })
 }
 
 // A Watch is one key that one session watches.
