@@ -47,13 +47,21 @@ type Settlement struct {
 	Remaining int64 // a budget's free tokens, or a balance, which includes what is on hold and may be negative
 }
 
-// accountCalls are the functions of one kind of account.
+// accountCalls are the functions of one kind of account. A token names one attempt among those that share a hold, and "" is none.
 type accountCalls interface {
-	reserve(ctx context.Context, id string, amount int64, ttl time.Duration) (available int64, err error)
+	reserve(ctx context.Context, id, token string, amount int64, ttl time.Duration) (available int64, err error)
 	extend(ctx context.Context, id string, ttl time.Duration) (held bool, err error)
 	// settle returns the outcome as the function numbers it.
-	settle(ctx context.Context, id string, amount int64) (outcome, remaining int64, err error)
-	cancel(ctx context.Context, id string) (held bool, err error)
+	settle(ctx context.Context, id, token string, amount int64) (outcome, remaining int64, err error)
+	cancel(ctx context.Context, id, token string) (held bool, err error)
+}
+
+// withToken returns the arguments of a call whose last one is an optional token.
+func withToken(token string, args ...any) []any {
+	if token == "" {
+		return args
+	}
+	return append(args, token)
 }
 
 // Account is what work is charged to: a [Limiter.Budget] or a [Balance]. A hold sets an estimate aside under an id, such as an order
@@ -64,17 +72,25 @@ type Account struct{ calls accountCalls }
 // Reserve holds an amount for ttl, and returns what is still available, or an *InsufficientError. A repeat holds nothing more,
 // and extends the hold.
 func (a *Account) Reserve(ctx context.Context, id string, amount int64, ttl time.Duration) (available int64, err error) {
+	return a.reserve(ctx, id, "", amount, ttl)
+}
+
+func (a *Account) reserve(ctx context.Context, id, token string, amount int64, ttl time.Duration) (int64, error) {
 	if amount < 1 {
 		return 0, errors.New("the amount of a hold must be at least 1")
 	}
-	return a.calls.reserve(ctx, id, amount, LockOptions{TTL: ttl}.withDefaults().TTL)
+	return a.calls.reserve(ctx, id, token, amount, LockOptions{TTL: ttl}.withDefaults().TTL)
 }
 
 // Settle charges the actual amount of a hold, which may exceed it. It returns ErrConflict if the id was settled with another amount.
 // It returns ErrLost, and charges nothing, if the id is unknown: its hold was cancelled or expired more than 30 days ago, or its
 // settlement is forgotten.
 func (a *Account) Settle(ctx context.Context, id string, amount int64) (Settlement, error) {
-	outcome, remaining, err := a.calls.settle(ctx, id, amount)
+	return a.settle(ctx, id, "", amount)
+}
+
+func (a *Account) settle(ctx context.Context, id, token string, amount int64) (Settlement, error) {
+	outcome, remaining, err := a.calls.settle(ctx, id, token, amount)
 	switch {
 	case err != nil:
 		return Settlement{}, err
@@ -94,20 +110,23 @@ func settledOtherwise(id string) error {
 	return classified{fmt.Errorf("CONFLICT the hold %s was settled with another amount", id), ErrConflict}
 }
 
-// Cancel ends a hold without a charge, and reports whether it was still held. It leaves a settlement alone.
+// Cancel ends a hold without a charge, and reports whether it was still held. It leaves a settlement alone. Work that runs
+// under the hold loses it, and is still charged if it settles.
 func (a *Account) Cancel(ctx context.Context, id string) (held bool, err error) {
-	return a.calls.cancel(ctx, id)
+	return a.calls.cancel(ctx, id, "")
 }
 
 // Hold is Reserve for a hold that renews itself until it is settled or cancelled. It stays for ttl after this process has died.
+// Holds with the same id share the amount, and are charged once. One of them cannot cancel the others.
 func (a *Account) Hold(ctx context.Context, id string, amount int64, ttl time.Duration) (*Hold, error) {
-	o, start := LockOptions{TTL: ttl}.withDefaults(), time.Now()
-	if _, err := a.Reserve(ctx, id, amount, o.TTL); err != nil {
+	o, token, start := LockOptions{TTL: ttl}.withDefaults(), randomToken(), time.Now()
+	if _, err := a.reserve(ctx, id, token, amount, o.TTL); err != nil {
 		return nil, err
 	}
 	lease := &Lock{
+		token: token,
 		renew: func(ctx context.Context) (bool, error) { return a.calls.extend(ctx, id, o.TTL) },
-		free:  func(context.Context) (bool, error) { return true, nil }, // the id is the caller's, and an earlier call may hold it
+		free:  func(context.Context) (bool, error) { return true, nil }, // only ends the renewals: Hold settles or cancels
 	}
 	if _, _, err := lease.hold(ctx, o, start, nil); err != nil {
 		return nil, err

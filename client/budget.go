@@ -4,7 +4,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 )
@@ -20,12 +19,7 @@ func (l *Limiter) Budget(id string, bucket TokenBucket) *Account {
 // [Limiter.Budget] has holds that renew themselves.
 func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, operation string, estimate int64,
 	hold time.Duration) (Result, error) {
-	r, err := l.c.array(ctx, 5, "rl_reserve", l.reserveKeys(id), operation, estimate, bucket.Capacity, bucket.Refill,
-		ms(bucket.Interval), ms(hold))
-	if err != nil {
-		return Result{}, err
-	}
-	return r.result()
+	return budgetCalls{l, id, bucket}.take(ctx, operation, "", estimate, hold)
 }
 
 // Settle charges the units that were really used, also if the hold has expired. It returns ErrNotFound, and charges nothing, if the
@@ -47,15 +41,11 @@ func (l *Limiter) Settle(ctx context.Context, id string, bucket TokenBucket, ope
 
 // Cancel ends a hold of which nothing was used. It returns ErrNotFound if the hold was ended before, or ran out.
 func (l *Limiter) Cancel(ctx context.Context, id string, bucket TokenBucket, operation string) error {
-	r, err := l.c.array(ctx, 3, "rl_cancel", l.reserveKeys(id), operation, bucket.Capacity, bucket.Refill,
-		ms(bucket.Interval))
-	if err != nil {
-		return err
-	}
-	if r.int() == 0 {
+	held, err := budgetCalls{l, id, bucket}.cancel(ctx, operation, "")
+	if err == nil && !held {
 		return fmt.Errorf("cancel %s: %w", operation, ErrNotFound)
 	}
-	return r.err
+	return err
 }
 
 func (l *Limiter) reserveKeys(id string) []string {
@@ -69,8 +59,17 @@ type budgetCalls struct {
 	bucket TokenBucket
 }
 
-func (b budgetCalls) reserve(ctx context.Context, id string, amount int64, ttl time.Duration) (int64, error) {
-	res, err := b.l.Reserve(ctx, b.owner, b.bucket, id, amount, ttl)
+func (b budgetCalls) take(ctx context.Context, id, token string, amount int64, ttl time.Duration) (Result, error) {
+	args := withToken(token, id, amount, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval), ms(ttl))
+	r, err := b.l.c.array(ctx, 5, "rl_reserve", b.l.reserveKeys(b.owner), args...)
+	if err != nil {
+		return Result{}, err
+	}
+	return r.result()
+}
+
+func (b budgetCalls) reserve(ctx context.Context, id, token string, amount int64, ttl time.Duration) (int64, error) {
+	res, err := b.take(ctx, id, token, amount, ttl)
 	if err == nil && !res.Allowed {
 		err = &InsufficientError{Available: res.Remaining, RetryAfter: res.RetryAfter}
 	}
@@ -82,8 +81,8 @@ func (b budgetCalls) extend(ctx context.Context, id string, ttl time.Duration) (
 	return n == 1, err
 }
 
-func (b budgetCalls) settle(ctx context.Context, id string, amount int64) (outcome, remaining int64, err error) {
-	args := []any{id, amount, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval)}
+func (b budgetCalls) settle(ctx context.Context, id, token string, amount int64) (outcome, remaining int64, err error) {
+	args := withToken(token, id, amount, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval))
 	r, err := b.l.c.array(ctx, 4, "rl_settle", b.l.reserveKeys(b.owner), args...)
 	if err != nil {
 		return 0, 0, err
@@ -94,10 +93,11 @@ func (b budgetCalls) settle(ctx context.Context, id string, amount int64) (outco
 	return r.int(), remaining, r.err
 }
 
-func (b budgetCalls) cancel(ctx context.Context, id string) (bool, error) {
-	err := b.l.Cancel(ctx, b.owner, b.bucket, id)
-	if errors.Is(err, ErrNotFound) {
-		return false, nil
+func (b budgetCalls) cancel(ctx context.Context, id, token string) (bool, error) {
+	args := withToken(token, id, b.bucket.Capacity, b.bucket.Refill, ms(b.bucket.Interval))
+	r, err := b.l.c.array(ctx, 3, "rl_cancel", b.l.reserveKeys(b.owner), args...)
+	if err != nil {
+		return false, err
 	}
-	return err == nil, err
+	return r.int() == 1, r.err
 }

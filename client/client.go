@@ -13,7 +13,7 @@
 //   - Several at a time: [Semaphore]. One leader among processes: [Election]. Waiting for each other: [Latch], [Barrier].
 //   - Limits: [Limiter] with [GCRA], [FixedWindow], [SlidingLog], [SlidingCounter] or [TokenBucket]; [LimitHTTP] for a
 //     web server.
-//   - Billing: [Balance] for prepaid credit, [Limiter.Budget] for an allowance that refills.
+//   - Billing: [Balance] for prepaid credit and checkouts, [Limiter.Budget] for an allowance that refills.
 //   - Ranks: [Board].
 //   - Sessions: [Sessions]; [SessionHTTP] for a web server.
 //   - Caching: [Cache], [WriteBehind], [HotItems].
@@ -45,7 +45,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -76,11 +75,8 @@ type UnknownOutcomeError = safecall.UnknownOutcomeError
 
 // WithCallID returns a context for one write, such as [Client.Sequence] or [Board.Submit]. The write has this call id, for example
 // an order number, instead of an automatic one. For the server's call-id-ttl, a repeat with the same id and arguments gets the first reply.
-// Another write with the id fails with CALLID, so do not pass the context to a lock or a worker.
+// Another write with the id fails with CALLID, so do not pass the context to a worker. Locks, holds and checkouts ignore it.
 func WithCallID(ctx context.Context, id string) context.Context { return safecall.WithCallID(ctx, id) }
-
-// auxiliary matches the functions that only prepare or end the write for which the caller's id is meant. They are safe to repeat.
-var auxiliary = regexp.MustCompile(`^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$`)
 
 // Options are the options of a Client. The zero value is ready for use.
 type Options struct {
@@ -181,8 +177,11 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 	var write *safecall.SentWrite // nil for a read
 	var unknown func(error) error
 	if !slices.Contains(f.Flags, "no-writes") {
-		if safecall.HasCallID(ctx) && auxiliary.MatchString(name) {
+		if safecall.HasCallID(ctx) && f.Auxiliary {
 			ctx = safecall.WithoutCallID(ctx)
+		}
+		if f.Stamped {
+			ctx = safecall.WithStamp(ctx)
 		}
 		write = c.writes.Begin(ctx, f.Idempotent)
 		unknown = write.Unknown

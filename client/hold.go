@@ -45,7 +45,7 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	_, _, err = untilAnswered(ctx, func(ctx context.Context) (_ bool, err error) {
-		s, err = h.account.Settle(ctx, h.id, amount)
+		s, err = h.account.settle(ctx, h.id, h.lease.token, amount)
 		return true, err
 	})
 	if err == nil {
@@ -55,7 +55,7 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 }
 
 // Cancel ends the hold without a charge. It does nothing if the hold is lost or Settle has been called, so it can be deferred.
-// If it fails, the hold expires.
+// The amount stays on hold for other attempts with the same id. If Cancel fails, the hold expires.
 func (h *Hold) Cancel(ctx context.Context) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,13 +64,13 @@ func (h *Hold) Cancel(ctx context.Context) error {
 
 func (h *Hold) cancel(ctx context.Context) error {
 	h.cancelled = true
-	if h.lease.ctx.Err() != nil { // the id may be another caller's by now
+	if h.lease.ctx.Err() != nil { // its work may still settle what it has used
 		return nil
 	}
 	h.lease.end(context.Canceled)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_, err := h.account.Cancel(ctx, h.id)
+	_, err := h.account.calls.cancel(ctx, h.id, h.lease.token)
 	return err
 }
 

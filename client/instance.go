@@ -50,7 +50,12 @@ func namespace(base, prefix, name string) string {
 	if name == "" || name == Unnamed {
 		return base
 	}
-	return base + ":" + strings.NewReplacer("%", "%25", ":", "%3A", "{", "%7B", "}", "%7D").Replace(name)
+	return base + ":" + keySegment(name)
+}
+
+// keySegment returns text as one segment of a key.
+func keySegment(text string) string {
+	return strings.NewReplacer("%", "%25", ":", "%3A", "{", "%7B", "}", "%7D").Replace(text)
 }
 
 var errNoName = errors.New("evald: a limiter, session store or cache needs a name, which keeps its data apart; " +

@@ -79,7 +79,7 @@ func readFields(fields []field) Header {
 		}
 		if !slices.Contains(order(), f.name) {
 			problem = fmt.Sprintf("unknown field @%s, want one of %v", f.name, order())
-		} else if f.value == "" && f.name != "deprecated" && f.name != "idempotent" {
+		} else if f.value == "" && f.name != "deprecated" && new(Pattern).mark(f.name) == nil {
 			problem = "@" + f.name + " is empty"
 		} else if err := h.set(f); err != nil {
 			problem = fmt.Sprintf("@%s %s: %v", f.name, f.value, err)

@@ -32,8 +32,8 @@ func scriptFlags() []string {
 
 // order returns the names of a header's fields, in their order.
 func order() []string {
-	return []string{"name", "purpose", "key", "arg", "reply", "error", "change", "complexity", "flags", "idempotent", "since", "deprecated",
-		"example"}
+	return []string{"name", "purpose", "key", "arg", "reply", "error", "change", "complexity", "flags", "idempotent", "auxiliary", "stamped",
+		"since", "deprecated", "example"}
 }
 
 // repeating returns the fields whose second line is a second key, argument and so on. A second line of the others
@@ -183,7 +183,7 @@ func parseHeader(h []field) (Pattern, error) {
 		err = fmt.Errorf("%d: @name %s: want lower-case letters, digits and _", h[0].line, p.Name)
 	}
 	for _, name := range order() {
-		if err == nil && !seen[name] && !slices.Contains([]string{"key", "arg", "error", "change", "idempotent", "deprecated"}, name) {
+		if err == nil && !seen[name] && !slices.Contains([]string{"key", "arg", "error", "change", "deprecated"}, name) && p.mark(name) == nil {
 			return p, fmt.Errorf("%d: header without @%s", h[0].line, name)
 		}
 	}
@@ -262,11 +262,6 @@ func (p *Pattern) set(f field) (err error) {
 		if !versionRE.MatchString(f.value) {
 			return fmt.Errorf("want a version such as 0.1.0")
 		}
-	case "idempotent":
-		p.Idempotent = true
-		if f.value != "" {
-			return errors.New("want no text")
-		}
 	case "deprecated":
 		p.Deprecated = cmp.Or(strings.TrimSpace(f.value), "Do not use it in new code.") // LDoc's tag needs no text
 	case "example":
@@ -275,7 +270,26 @@ func (p *Pattern) set(f field) (err error) {
 		}
 		p.Example = f.value
 	}
+	if mark := p.mark(f.name); mark != nil {
+		*mark = true
+		if f.value != "" {
+			return errors.New("want no text")
+		}
+	}
 	return err
+}
+
+// mark returns where a field without text is stored, or nil for any other field.
+func (p *Pattern) mark(field string) *bool {
+	switch field {
+	case "idempotent":
+		return &p.Idempotent
+	case "auxiliary":
+		return &p.Auxiliary
+	case "stamped":
+		return &p.Stamped
+	}
+	return nil
 }
 
 func parseFlags(value string) ([]string, error) {

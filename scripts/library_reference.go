@@ -16,6 +16,12 @@ func (l Library) Reference() string {
 		if f.Idempotent {
 			b.WriteString("Idempotent: it needs no call id.\n\n")
 		}
+		if f.Auxiliary {
+			b.WriteString("Auxiliary: clients never give it the caller's own call id.\n\n")
+		}
+		if f.Stamped {
+			b.WriteString("Stamped: clients have the server store its refusals too.\n\n")
+		}
 		if f.Change != "" {
 			fmt.Fprintf(&b, "Changed options: %s\n\n", f.Change)
 		}

@@ -25,6 +25,8 @@
 //	-- @complexity O(log N)              and what N is
 //	-- @flags no-writes allow-oom        none, or the flags; must say what the shebang (or register_function) says
 //	-- @idempotent                    ?  a repeat, also a late one, does no harm, so clients send it without a call id
+//	-- @auxiliary                     ?  it prepares or ends other work, so clients never give it the caller's own call id
+//	-- @stamped                       ?  clients stamp even the first attempt, so that a refusal holds against a later duplicate
 //	-- @since 0.1.0                      version of evald that first shipped it
 //	-- @deprecated Use lock_free.     ?  what to call instead; the function keeps working
 //	-- @example FCALL name 1 k 5     *   a call that works, by FCALL_RO if the function does not write; those that it
@@ -103,6 +105,8 @@ type Pattern struct {
 	Complexity string
 	Flags      []string // Redis's script flags; empty means none
 	Idempotent bool     // clients send it without a call id, and resend it freely
+	Auxiliary  bool     // clients give it an automatic call id, also if the caller has chosen one
+	Stamped    bool     // clients stamp every attempt, so that the server stores a refusal too
 	Since      string
 	Deprecated string // what to use instead; "" if the function is not deprecated
 	Example    string

@@ -90,6 +90,7 @@ func storeIrreplaceable(t *testing.T, w *wire, rename *strings.Replacer) {
 		"FCALL lb_submit 3" + first + "ann 1",
 		"SET stock:{a} 5", "FCALL stock_reserve 3 stock:{a} stock:{a}:holds stock:{a}:qty cart 1 3600000",
 		"FCALL balance_top_up 1 prepaid:{a} pay 5", "FCALL balance_reserve 3 prepaid:{a} prepaid:{a}:holds prepaid:{a}:costs x 1 3600000",
+		"FCALL balance_checkout 4 prepaid:{a} prepaid:{a}:holds prepaid:{a}:costs prepaid:{a}:order:y y 1 try print 3600000 3600000",
 		"FCALL idem_begin 1 idem:{a} try print 3600000", "FCALL idem_begin 1 idem:{b} try print 3600000",
 		"FCALL idem_complete 1 idem:{b} try 200 " + strings.Repeat("x", 5000) + " 3600000",
 		"FCALL seq_block 1 seq:{a} 1", "FCALL id_snowflake 1 id:{a} 1 1", "FCALL once 1 once:{a} 3600000",

@@ -32,7 +32,7 @@ var clientLayouts = []clientLayout{
 	{keys: keyLayout(`lock:*:free|sem:*:(queue|alive|wants|wake)|lb:*:.+|rl:([^:]+:){0,2}*(:.+)?|cache:([^:]+:)?*(:filled)?`)},
 	{keys: keyLayout(`(lock|rlock|rw|fair|fenced?|latch|barrier):*(:.+)?`), library: "lock"},
 	{keys: keyLayout(`stock:*(:holds|:qty)?|bloom:*:[ab]|hot:*(:errors)?|(id|seq|seen|count|decay|once|idem):*`), library: "util"},
-	{keys: keyLayout(`prepaid:*(:holds|:costs)?`), library: "ratelimit"},
+	{keys: keyLayout(`prepaid:*(:holds|:costs|:order:.+)?`), library: "ratelimit"},
 	{keys: keyLayout(`wb:*(:dirty)?|cache:([^:]+:)?*:(one|many|entry|tag):.+`), library: "cache"},
 }
 

@@ -16,6 +16,7 @@
 -- @change ranks can replace each other. Order, ties and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
 -- include: shared/clock.lua leaderboard/shared/write.lua

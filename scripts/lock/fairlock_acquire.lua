@@ -15,6 +15,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N waiters
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1 10000 3000
 -- include: shared/args.lua shared/clock.lua shared/expiry.lua lock/shared/mutex.lua lock/shared/fairlock.lua lock/shared/next_fence.lua

@@ -8,6 +8,7 @@
 -- @reply left (bool) false: was not in the queue
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive w1
 -- include: shared/args.lua shared/clock.lua lock/shared/waiters.lua

@@ -10,6 +10,7 @@
 -- @reply outcome (1=released|0=taken|-1=absent) taken: another owner holds it; absent: it is not held
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/fairlock.lua

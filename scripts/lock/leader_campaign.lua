@@ -14,6 +14,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
 -- include: shared/args.lua lock/shared/mutex.lua lock/shared/next_fence.lua

@@ -7,6 +7,7 @@
 -- @reply outcome (1=resigned|0=taken|-1=absent) taken: another candidate is the leader; absent: there is no leader
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL leader_resign 2 leader:{cron} leader:{cron}:epoch node-1
 -- include: shared/args.lua

@@ -11,6 +11,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_acquire 2 lock:{report} lock:{report}:fence 5f0c1e 10000
 -- include: shared/args.lua lock/shared/mutex.lua lock/shared/next_fence.lua

@@ -10,6 +10,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_acquire_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e 10000
 -- include: shared/args.lua lock/shared/mutex.lua

@@ -7,6 +7,7 @@
 -- @reply outcome (1=released|0=taken|-1=absent) taken: another owner holds it; absent: it expired or was already released
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_release 1 lock:{report} 5f0c1e
 -- include: shared/args.lua lock/shared/mutex.lua

@@ -7,6 +7,7 @@
 -- @reply index (count) of the first lock that was not the caller's, from 1; 0 = all were
 -- @complexity O(n) with n locks
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_release_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e
 -- include: shared/args.lua lock/shared/mutex.lua

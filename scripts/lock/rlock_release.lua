@@ -11,6 +11,7 @@
 -- @change An answer that is kept already keeps its latch_ttl.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rlock_release 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 req-2 60000
 -- include: shared/args.lua lock/shared/mutex.lua lock/shared/latch.lua

@@ -12,6 +12,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_read 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000
 -- include: shared/args.lua shared/clock.lua lock/shared/rwlock.lua

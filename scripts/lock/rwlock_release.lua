@@ -10,6 +10,7 @@
 -- @reply outcome (1=released|-1=lost) lost: the caller did not hold it
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_release 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 read
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/rwlock.lua

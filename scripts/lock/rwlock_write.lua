@@ -13,6 +13,7 @@
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_write 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting w1 10000 500
 -- include: shared/args.lua shared/clock.lua lock/shared/mutex.lua lock/shared/rwlock.lua

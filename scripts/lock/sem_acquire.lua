@@ -17,6 +17,7 @@
 -- @change A new max applies at once, but revokes no permit. A holder keeps its weight, and its lease is never shortened.
 -- @complexity O(log N) with N holders; with weights O(N) for retry; plus up to 100 waiters
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL sem_acquire 5 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants w1 5 1 10000 1000
 -- include: shared/args.lua shared/clock.lua lock/shared/semaphore.lua

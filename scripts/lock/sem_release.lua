@@ -11,6 +11,7 @@
 -- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released, or the caller only waited
 -- @complexity O(log N) with N holders, plus up to 100 waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL sem_release 6 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants sem:{db}:wake w1
 -- include: shared/args.lua shared/clock.lua lock/shared/semaphore.lua

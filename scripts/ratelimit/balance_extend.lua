@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- @name balance_extend
 -- @purpose Extend a hold on a prepaid balance, unless it has ended.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @arg id (string) the hold's id
@@ -23,7 +23,5 @@ local b = open_balance(KEYS, id, now_ms(), SWEEP)
 if b.state ~= 'held' then
   return 0
 end
-sweep_holds(b)
-put_hold(b, b.amount, hold)
-store_balance(b)
+hold_balance(b, b.amount, hold)
 return 1

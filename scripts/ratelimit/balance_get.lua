@@ -1,7 +1,7 @@
 #!lua flags=no-writes
 -- @name balance_get
 -- @purpose Read a prepaid balance.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @reply balance (integer) top-ups minus charges; negative: a debt

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- @name balance_reap
 -- @purpose Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @reply left (count) expired holds and old records that remain

@@ -1,7 +1,7 @@
 #!lua
 -- @name balance_top_up
 -- @purpose Add a payment to a prepaid balance, once for each id.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @arg id (string) the payment's id, which is never forgotten
 -- @arg amount (count) 1 to 10^15
 -- @reply applied (bool) false: a repeat, which added nothing
@@ -12,7 +12,7 @@
 -- @flags none
 -- @since 0.8.0
 -- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
--- include: ratelimit/shared/balance.lua
+-- include: shared/clock.lua ratelimit/shared/balance.lua
 
 local account, id = KEYS[1], ARGV[1]
 local amount, bad = parse_amount(ARGV[2], 1)
@@ -26,6 +26,7 @@ if earlier then
 elseif balance + amount > MAX_AMOUNT then
   return redis.error_reply('OVERFLOW the balance would exceed 1000000000000000')
 end
+add_history(account, now_ms(), 'top_up', id, amount, balance + amount)
 redis.call('HSET', account, 'balance', int(balance + amount), 'topup:' .. id, int(amount))
 protect(account)
 return {1, balance + amount}

@@ -14,6 +14,7 @@
 -- @change A new max applies at once, but ends no call in progress. Slots keep their leases until they are renewed.
 -- @complexity O(log N) with N calls in progress
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rl_concurrency 1 rl:{export}:calls req-1 10 30000
 -- include: shared/args.lua shared/clock.lua lock/shared/holders.lua ratelimit/shared/reply.lua

@@ -6,6 +6,7 @@
 -- @reply given_up (bool) false: this attempt does not hold the key
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_abort 1 idem:{order-5} try-1
 -- include: shared/args.lua

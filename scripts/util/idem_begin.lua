@@ -13,6 +13,7 @@
 -- @change A new lock or keep applies to new attempts.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_begin 1 idem:{order-5} try-1 ab12 30000
 -- include: shared/args.lua shared/protect.lua util/shared/attempt.lua

@@ -11,6 +11,7 @@
 -- @change A new ttl applies to answers that are kept from then on.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_complete 1 idem:{order-5} try-1 201 {} 86400000
 -- include: shared/args.lua shared/protect.lua

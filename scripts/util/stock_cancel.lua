@@ -9,6 +9,7 @@
 -- @reply left (integer) available units
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL stock_cancel 3 stock:{sku1} stock:{sku1}:holds stock:{sku1}:qty cart-1
 -- include: util/shared/stock.lua

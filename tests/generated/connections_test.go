@@ -26,20 +26,23 @@ type connection struct {
 	Sentinels []int  `json:"sentinels"`
 }
 
+var pythonKinds = []string{"plain", "resp3", "single", "pool", "cluster", "sentinel"}
+
+// connectionKinds has the kinds of each runner.
+var connectionKinds = map[string][]string{
+	"go": {"plain", "resp2", "ring", "cluster", "sentinel", "sentinel-cluster"},
+	"ts": {"ioredis", "ioredis-pipelining", "ioredis-cluster", "ioredis-sentinel",
+		"plain", "resp2", "pool", "cluster", "sentinel", "sentinel-lease"},
+	"python": pythonKinds, "asyncio": pythonKinds,
+}
+
 func TestConnections(t *testing.T) {
 	t.Parallel()
-	python := []string{"plain", "resp3", "single", "pool", "cluster", "sentinel"}
-	kinds := map[string][]string{
-		"go": {"plain", "resp2", "ring", "cluster", "sentinel", "sentinel-cluster"},
-		"ts": {"ioredis", "ioredis-pipelining", "ioredis-cluster", "ioredis-sentinel",
-			"plain", "resp2", "pool", "cluster", "sentinel", "sentinel-lease"},
-		"python": python, "asyncio": python,
-	}
 	bin, files := proctest.Build(t), "scenarios/drain.txt"
 	if *everyScenario {
 		files = "scenarios/*.txt"
 	}
-	for name, kinds := range kinds {
+	for name, kinds := range connectionKinds {
 		t.Run(name, func(t *testing.T) {
 			c := proctest.StartCluster(t, bin, 1, "--set", "enable-debug-command=yes", "--set", "sentinel-port=-1")
 			addr := c.Addrs[c.Leader(t)]

@@ -3,6 +3,7 @@ package generated
 // This file plays scenarios/names/each.txt with names and prefixes that give no usable hash tag.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -38,6 +39,7 @@ func TestEveryName(t *testing.T) {
 					t.Run(fmt.Sprintf("%q %q %s", c.prefix, c.name, team), func(t *testing.T) {
 						takeKeys(t, rdb)
 						p := &play{t: t, runners: teams[team], kinds: map[string]string{}, results: object{"prefix": c.prefix, "name": c.name}}
+						p.results["key"] = cmp.Or(c.name, "}") // an idempotency key cannot be empty
 						for line := range strings.Lines(fileText(t, "scenarios/names/each.txt")) {
 							if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 								p.step(line)

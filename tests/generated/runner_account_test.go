@@ -3,6 +3,7 @@ package generated
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/evald/evald/client"
@@ -17,6 +18,7 @@ type account struct {
 
 type accountCall struct {
 	ID     string
+	Charge string
 	Amount int64
 	TTL    millis
 	// What the work of run does, in this order: waits until its hold is lost, settles, cancels, fails.
@@ -28,11 +30,17 @@ func settlementResult(s client.Settlement, err error) (any, error) {
 	return object{"outcome": s.Outcome, "remaining": s.Remaining}, err
 }
 
+func refundResult(r client.Refund, err error) (any, error) {
+	return object{"applied": r.Applied, "refunded": r.Refunded, "balance": r.Balance}, err
+}
+
 func accountOperations() map[string]operation {
 	type options struct {
 		rule
 		Owner     string
 		Retention millis
+		CallID    string
+		Amount    int64
 	}
 	all := map[string]operation{
 		"connect.balance": op(func(_ context.Context, a *app, o options) (any, error) {
@@ -46,6 +54,34 @@ func accountOperations() map[string]operation {
 		"balance.topUp": op(func(ctx context.Context, a *account, c accountCall) (any, error) {
 			applied, balance, err := a.balance.TopUp(ctx, c.ID, c.Amount)
 			return object{"applied": applied, "balance": balance}, err
+		}),
+		"balance.charge": op(func(ctx context.Context, a *account, c accountCall) (any, error) {
+			return settlementResult(a.balance.Charge(ctx, c.ID, c.Amount))
+		}),
+		"balance.refund": op(func(ctx context.Context, a *account, c accountCall) (any, error) {
+			return refundResult(a.balance.Refund(ctx, c.Charge))
+		}),
+		"balance.refundPart": op(func(ctx context.Context, a *account, c accountCall) (any, error) {
+			return refundResult(a.balance.RefundPart(ctx, c.Charge, c.ID, c.Amount))
+		}),
+		// history leaves out the entries whose time is not about now.
+		"balance.history": op(func(ctx context.Context, a *account, _ struct{}) (any, error) {
+			entries, err := a.balance.History(ctx)
+			lines := []string{}
+			for _, e := range entries {
+				if time.Since(e.At).Abs() < 365*24*time.Hour {
+					lines = append(lines, fmt.Sprintf("%s %s %d %d", e.Kind, e.ID, e.Amount, e.Balance))
+				}
+			}
+			return lines, err
+		}),
+		// failingWork runs work under a hold on ann's balance.
+		"connect.failingWork": op(func(ctx context.Context, a *app, o options) (any, error) {
+			if o.CallID != "" {
+				ctx = client.WithCallID(ctx, o.CallID)
+			}
+			b := client.NewBalance(a.Client, "ann", client.BalanceOptions{Retention: o.Retention.duration()})
+			return nil, b.Do(ctx, "work", o.Amount, 0, func(context.Context, *client.Hold) error { return errors.New("the work ran") })
 		}),
 		"balance.get": op(func(ctx context.Context, a *account, _ struct{}) (any, error) {
 			s, err := a.balance.Get(ctx)

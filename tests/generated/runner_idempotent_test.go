@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/evald/evald/client"
 )
 
 // A call is a request with an idempotency key that runs in the background, until it is told to finish.
@@ -21,20 +23,30 @@ func idempotentOperations() map[string]operation {
 		Key, Fingerprint, Body string
 		Lease                  millis
 		TTL                    *millis
-		Fail, Obey             bool // the work fails; it stops when its lease is lost
+		Fail, Unknown, Obey    bool  // the work fails; it cannot tell whether it had an effect; it stops when its lease is lost
+		Price                  int64 // makes it a checkout
+		User                   *string
 	}
 	run := func(ctx context.Context, a *app, o options, work func(context.Context) error) (any, error) {
 		ttl := 24 * time.Hour
 		if o.TTL != nil {
 			ttl = o.TTL.duration()
 		}
-		status, body, err := a.Idempotent(ctx, o.Key, o.Fingerprint, cmp.Or(o.Lease, 30_000).duration(), ttl,
-			func(ctx context.Context) (string, string, error) { return "201", o.Body, work(ctx) })
+		f := func(ctx context.Context) (string, string, error) { return "201", o.Body, work(ctx) }
+		if o.Price != 0 {
+			wallet := client.NewBalance(a.Client, *cmp.Or(o.User, new("ann")), client.BalanceOptions{})
+			status, body, err := wallet.Checkout(ctx, o.Key, o.Price, client.CheckoutOptions{Fingerprint: o.Fingerprint, Lease: o.Lease.duration()}, f)
+			return object{"status": status, "body": body}, err
+		}
+		status, body, err := a.Idempotent(ctx, o.Key, o.Fingerprint, cmp.Or(o.Lease, 30_000).duration(), ttl, f)
 		return object{"status": status, "body": body}, err
 	}
 	return map[string]operation{
 		"connect.idempotent": op(func(ctx context.Context, a *app, o options) (any, error) {
 			return run(ctx, a, o, func(context.Context) error {
+				if o.Unknown {
+					return client.ErrUnknownOutcome
+				}
 				if o.Fail {
 					return errors.New("declined")
 				}

@@ -93,7 +93,7 @@ func goRunner(owner *testing.T, addr string) runner {
 	}
 	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), queueOperations(),
 		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations(), callIDOperations(),
-		accountOperations(), idempotentOperations()} {
+		accountOperations(), idempotentOperations(), shopOperations()} {
 		maps.Copy(operations, area)
 	}
 	objects := map[string]any{"": rdb}

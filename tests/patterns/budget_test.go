@@ -127,3 +127,38 @@ func TestHoldsOfAnEarlierRelease(t *testing.T) {
 		c.want("[1 50 890 1]", "rl_settle", k, slowBucket("a", 50)...)
 	})
 }
+
+func TestHoldersOfAHoldAreBounded(t *testing.T) {
+	stopped(t, func(t *testing.T, c *caller) {
+		k := keys("account", "holds", "costs")
+		c.call("balance_top_up", k[:1], "payment", 10)
+		for i := range 100 {
+			c.want("[1 2 0]", "balance_reserve", k, "a", 8, 1000, i)
+		}
+		if size := len(c.rdb.HGet(ctx, k[2], "a").Val()); size > 300 {
+			t.Errorf("the hold takes %d bytes", size)
+		}
+		for i := range 99 {
+			c.want("0", "balance_cancel", k, "a", i)
+		}
+		c.want("[1 2]", "balance_settle", k, "a", 8, day, 99)
+	})
+}
+
+func TestRefundsAreForgottenWithTheirCharge(t *testing.T) {
+	stopped(t, func(t *testing.T, c *caller) {
+		k := keys("account", "holds", "costs")
+		c.call("balance_top_up", k[:1], "payment", 10)
+		for range 2 {
+			c.want("[1 2 2 0]", "balance_charge", k, "a", 8, day)
+			c.pass(day - 1)
+			c.want("[1 8 10]", "balance_refund", k, "a", 8, "part")
+			c.pass(1)
+			c.want("[-1 0 10]", "balance_refund", k, "a")
+		}
+		c.want("0", "balance_reap", k)
+		if left := c.rdb.Keys(ctx, "*").Val(); fmt.Sprint(left) != "[account]" {
+			t.Errorf("the keys %v are left, want only the account", left)
+		}
+	})
+}

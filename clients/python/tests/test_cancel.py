@@ -205,3 +205,42 @@ async def test_a_cancelled_task_stores_its_response(url: str, moment: str, times
     while await client.hget(f"idem:{{{name}}}", "state") == b"started":
         await asyncio.sleep(0.01)
     assert await app.idempotent(name, "f", lambda _: pytest.fail("the work ran twice")) == ("201", "paid")
+
+
+@pytest.mark.parametrize("kind", ["idempotent", "checkout"])
+@pytest.mark.parametrize("event", ["the caller times out", "the lease is lost"])
+async def test_work_that_has_had_its_effect_is_not_interrupted(url: str, kind: str, event: str) -> None:
+    client, app, name = await connect(url)
+    balance, effects, began, may_end = app.balance(name), [], asyncio.Event(), asyncio.Event()
+    await balance.top_up("payment", 1000)
+
+    async def work(*_: object) -> tuple[int, str]:
+        effects.append("delivered")
+        began.set()
+        await may_end.wait()
+        return 201, "paid"
+
+    def request(lease: int) -> Any:
+        if kind == "checkout":
+            return balance.checkout("order", 800, work, lease=lease)
+        return app.idempotent(name, "f", work, lease=lease)
+
+    client.hold("_extend")
+    task = asyncio.ensure_future(request(TTL if event == "the caller times out" else 1500))
+    await began.wait()
+    if event == "the caller times out":
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(task, 0.001)
+        with pytest.raises(evald.TakenError):
+            await request(TTL)
+    else:
+        await asyncio.sleep(1.5)  # no renewal gets through
+    may_end.set()
+    record = f"idem:{{{name}}}" if kind == "idempotent" else f"prepaid:{{{name}}}:order:order"
+    if event == "the lease is lost":
+        assert await task == ("201", "paid")
+    while await client.hget(record, "state") == b"started":
+        await asyncio.sleep(0.01)
+    assert await request(TTL) == ("201", "paid")
+    assert effects == ["delivered"]
+    assert (await balance.get()).balance == (200 if kind == "checkout" else 1000)

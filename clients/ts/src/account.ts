@@ -1,6 +1,6 @@
 /** What budgets and prepaid balances share: holds and their settlement. */
 import { ConflictError, LostError } from './errors.js';
-import { Locker, RELEASE_TIMEOUT, untilAnswered, within, type Lock } from './lock.js';
+import { Locker, randomToken, RELEASE_TIMEOUT, untilAnswered, within, type Lock } from './lock.js';
 
 const DEFAULT_TTL = 10_000;
 
@@ -22,16 +22,21 @@ interface SettleReply {
   remaining: number;
 }
 
-/** The calls of one kind of account. */
+/** The calls of one kind of account. A token names one attempt among those that share a hold. */
 export interface AccountCalls {
   /** Returns what is still available, or throws InsufficientError. */
-  reserve(id: string, amount: number, ttl: number): Promise<number>;
+  reserve(id: string, amount: number, ttl: number, token?: string): Promise<number>;
   extend(id: string, ttl: number): Promise<boolean>;
-  settle(id: string, amount: number): Promise<SettleReply>;
-  cancel(id: string): Promise<boolean>;
+  settle(id: string, amount: number, token?: string): Promise<SettleReply>;
+  cancel(id: string, token?: string): Promise<boolean>;
 }
 
 const settledOtherwise = (id: string) => new ConflictError(`CONFLICT the hold ${id} was settled with another amount`);
+
+function holdable(amount: number): number {
+  if (!(amount >= 1)) throw new RangeError('the amount of a hold must be at least 1');
+  return amount;
+}
 
 function settlement(id: string, { outcome, remaining }: SettleReply): Settlement {
   if (outcome === 'conflict') throw settledOtherwise(id);
@@ -50,8 +55,7 @@ export class Account {
 
   /** Holds an amount, and returns what is still available. Throws InsufficientError. A repeat holds nothing more, and extends the hold. */
   async reserve(id: string, amount: number, { ttl = DEFAULT_TTL }: HoldOptions = {}): Promise<number> {
-    if (!(amount >= 1)) throw new RangeError('the amount of a hold must be at least 1');
-    return this.calls.reserve(id, amount, ttl);
+    return this.calls.reserve(id, holdable(amount), ttl);
   }
 
   /**
@@ -63,19 +67,27 @@ export class Account {
     return settlement(id, await this.calls.settle(id, amount));
   }
 
-  /** Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone. */
+  /**
+   * Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone. Work that runs under the hold
+   * loses it, and is still charged if it settles.
+   */
   async cancel(id: string): Promise<boolean> {
     return this.calls.cancel(id);
   }
 
-  /** As `reserve`, but the hold renews itself until it is settled or cancelled. */
+  /**
+   * As `reserve`, but the hold renews itself until it is settled or cancelled. Holds with the same id share the amount, and are charged
+   * once. One of them cannot cancel the others.
+   */
   async hold(id: string, amount: number, { ttl = DEFAULT_TTL }: HoldOptions = {}): Promise<Hold> {
+    const token = randomToken();
+    holdable(amount);
     const lease = await new Locker(id, ttl, {
-      acquire: () => this.reserve(id, amount, { ttl }).then(() => ({ held: true, fence: 0, retry: 0 })),
+      acquire: () => this.calls.reserve(id, amount, ttl, token).then(() => ({ held: true, fence: 0, retry: 0 })),
       extend: () => this.calls.extend(id, ttl),
       release: () => Promise.resolve(true), // only ends the renewals: Hold settles or cancels
     }).acquire();
-    return new Hold(this.calls, id, amount, lease);
+    return new Hold(this.calls, id, token, amount, lease);
   }
 
   /**
@@ -107,6 +119,7 @@ export class Hold {
   constructor(
     private readonly calls: AccountCalls,
     private readonly id: string,
+    private readonly token: string,
     private used: number,
     private readonly lease: Lock,
   ) {}
@@ -128,18 +141,22 @@ export class Hold {
     this.attempted = true;
     this.used = amount;
     await this.stopRenewing();
-    const { reply } = await untilAnswered(() => this.calls.settle(this.id, amount), RELEASE_TIMEOUT);
+    const { reply } = await untilAnswered(() => this.calls.settle(this.id, amount, this.token), RELEASE_TIMEOUT);
     const settled = settlement(this.id, reply);
     [this.settled, this.used] = [settled, amount];
     return settled;
   }
 
-  /** Ends the hold without a charge. It does nothing if the hold is lost or `settle` has been called. If it fails, the hold expires. */
+  /**
+   * Ends the hold without a charge, but keeps the amount on hold for other attempts with the same id. It does nothing if the hold is
+   * lost or `settle` has been called. If it fails, the hold expires.
+   */
   async cancel(): Promise<void> {
     this.cancelled = true;
-    if (this.signal.aborted) return; // the id may be another caller's by now
+    if (this.signal.aborted) return; // its work may still settle what it has used
     await this.stopRenewing();
-    await within(this.calls.cancel(this.id), RELEASE_TIMEOUT, () => new DOMException('the server did not reply in time', 'TimeoutError'));
+    const silent = () => new DOMException('the server did not reply in time', 'TimeoutError');
+    await within(this.calls.cancel(this.id, this.token), RELEASE_TIMEOUT, silent);
   }
 
   /** @internal Ends the hold after its work, and completes a settlement that has failed. */

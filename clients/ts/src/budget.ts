@@ -10,13 +10,13 @@ export function budgetCalls(
 ): AccountCalls {
   const budget = { bucket, holds: `${bucket}:holds`, costs: `${bucket}:costs`, capacity, refill, interval };
   return {
-    async reserve(id, estimate, hold) {
-      const { limited, remaining, retryAfter } = await functions.rlReserve({ ...budget, id, estimate, hold });
+    async reserve(id, estimate, hold, token) {
+      const { limited, remaining, retryAfter } = await functions.rlReserve({ ...budget, id, estimate, hold, ...(token && { token }) });
       if (limited) throw new InsufficientError(remaining, retryAfter < 0 ? Infinity : retryAfter);
       return remaining;
     },
     extend: (id, hold) => functions.rlExtend({ ...budget, id, hold }),
-    settle: (id, actual) => functions.rlSettle({ ...budget, id, actual }),
-    cancel: async (id) => (await functions.rlCancel({ ...budget, id })).cancelled,
+    settle: (id, actual, token) => functions.rlSettle({ ...budget, id, actual, ...(token && { token }) }),
+    cancel: async (id, token) => (await functions.rlCancel({ ...budget, id, ...(token && { token }) })).cancelled,
   };
 }

@@ -1,11 +1,11 @@
 /** Runs requests once, under idempotency keys. The Go and Python clients follow the same rules. */
-import { ConflictError, LostError, TakenError } from './errors.js';
-import { text, type Util } from './functions.js';
+import { ConflictError, LostError, TakenError, UnknownOutcomeError } from './errors.js';
+import { isReply, text, type Util } from './functions.js';
 import { tagged } from './keys.js';
 import { Locker, RELEASE_TIMEOUT, untilAnswered } from './lock.js';
 
 /** Ten years, in ms. */
-const MAX_TTL = 315_360_000_000;
+export const MAX_TTL = 315_360_000_000;
 
 export interface IdempotentOptions {
   /** How long the key stays taken after its holder has died, in ms: 30,000. */
@@ -23,7 +23,7 @@ export interface StoredResponse {
 /** Does the work of a request. The signal aborts if the lease is lost. */
 export type IdempotentWork = (signal: AbortSignal) => Promise<WorkResponse> | WorkResponse;
 
-interface WorkResponse {
+export interface WorkResponse {
   status: string | number;
   body?: string | null;
 }
@@ -47,32 +47,64 @@ export async function idempotent(
   work: IdempotentWork,
   { lease = 30_000, ttl = 86_400_000 }: IdempotentOptions = {},
 ): Promise<StoredResponse> {
+  if (text(key) === '') throw new TypeError('an idempotency key must not be empty'); // all requests without one would share a response
   // The server would refuse it only after the work has run.
   if (!(ttl > 0 && ttl <= MAX_TTL)) throw new RangeError('the ttl of an idempotency key must be above 0, and at most ten years');
   const record = tagged('idem', key);
-  let begun!: Awaited<ReturnType<Util['idemBegin']>> & { token: string };
-  let ran = false;
-  const lock = await new Locker(key, lease, {
-    async acquire(token) {
-      // The record need not outlive its lease, because the completion has the fingerprint.
-      begun = { ...(await functions.idemBegin({ record, token, fingerprint, lock: lease, keep: 0 })), token };
-      return { held: begun.state === 'started', fence: 0, retry: begun.retry };
-    },
+  return runOnce(`the idempotency key ${key}`, lease, work, {
+    // The record need not outlive its lease, because the completion has the fingerprint.
+    begin: (token) => functions.idemBegin({ record, token, fingerprint, lock: lease, keep: 0 }),
     extend: (token) => functions.idemExtend({ record, token, lock: lease }),
-    release: async (token) => ran || functions.idemAbort({ record, token }), // after the work's effect the key is never given back
+    abort: (token) => functions.idemAbort({ record, token }),
+    async complete(token, response) {
+      return (await functions.idemComplete({ record, token, ...response, ttl, fingerprint })) ? response : undefined;
+    },
+  });
+}
+
+/** The calls of one attempt at work that must take effect once. */
+interface RequestCalls {
+  begin(token: string): Promise<StoredResponse & { state: 'started' | 'in_flight' | 'done' | 'mismatch' }>;
+  extend(token: string): Promise<boolean>;
+  abort(token: string): Promise<boolean>;
+  /** Returns the response that is stored, if there is one. */
+  complete(token: string, response: StoredResponse): Promise<StoredResponse | undefined>;
+}
+
+/** Runs work under a lease, and stores its response. `name` is for errors. */
+export async function runOnce(name: string, lease: number, work: IdempotentWork, calls: RequestCalls): Promise<StoredResponse> {
+  let begun!: Awaited<ReturnType<RequestCalls['begin']>> & { token: string };
+  let abortable = true; // the attempt may have started, and its work has had no effect
+  const lock = await new Locker(name, lease, {
+    async acquire(token) {
+      try {
+        begun = { ...(await calls.begin(token)), token };
+      } catch (error) {
+        abortable = !(error instanceof TakenError || isReply(error));
+        throw error;
+      }
+      return { held: begun.state === 'started', fence: 0, retry: -1 };
+    },
+    extend: (token) => calls.extend(token),
+    release: async (token) => !abortable || calls.abort(token),
   }).tryAcquire();
   if (!lock) {
     if (begun.state === 'done') return { status: begun.status, body: begun.body };
-    if (begun.state === 'mismatch') throw new ConflictError(`the idempotency key ${key} belongs to another request`);
-    throw new TakenError(`the first request with the idempotency key ${key} is still running`);
+    if (begun.state === 'mismatch') throw new ConflictError(`${name} belongs to another request`);
+    throw new TakenError(`the first request with ${name} is still running`);
   }
+
   let result: WorkResponse;
   try {
     result = await work(lock.signal);
-    ran = true;
+    abortable = false;
+  } catch (error) {
+    abortable = !(error instanceof UnknownOutcomeError);
+    throw error;
   } finally {
     await lock.release().catch(() => {}); // the work's error or the completion says more
   }
+
   let invalid: unknown;
   const storable = (value: string | number) => {
     try {
@@ -83,11 +115,11 @@ export async function idempotent(
     }
   };
   const response = { status: storable(result?.status), body: storable(result?.body ?? '') };
-  const complete = () => functions.idemComplete({ record, token: begun.token, ...response, ttl: Math.ceil(ttl), fingerprint });
+  const complete = () => calls.complete(begun.token, response);
   const { reply: stored } = await untilAnswered(complete, Math.max(lease, RELEASE_TIMEOUT)).catch((error: unknown) => {
     throw new NotStoredError(response, error);
   });
   if (!stored) throw new NotStoredError(response);
   if (invalid) throw new NotStoredError(response, new TypeError('it is not text, so repeats get an empty one', { cause: invalid }));
-  return response;
+  return stored;
 }

@@ -23,9 +23,6 @@ export interface EvaldOptions {
   logger?: Logger;
 }
 
-/** The functions that only prepare or end the write for which the caller's id is meant. They are safe to repeat. */
-const AUXILIARY = /^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$/;
-
 function typedCalls(call: functions.Call): Evald['functions'] {
   return {
     lock: new functions.Lock(call),
@@ -77,12 +74,10 @@ export class Evald {
   /**
    * Returns a view for one write, which then has this call id, such as an order number, instead of an automatic one. For the server's
    * call-id-ttl, a repeat with the same id and arguments gets the first reply. Another write with the id fails with CALLID, so do not make a
-   * lock or a worker from the view.
+   * worker from the view. Locks, holds and checkouts ignore it.
    */
   withCallId(id: string): Evald {
-    const named = functions.withCallId(this.call, id);
-    const call: functions.Call = (name, ...rest) => (AUXILIARY.test(name) ? this.call : named)(name, ...rest);
-    call.watch = this.call.watch!;
+    const call = functions.withCallId(this.call, id);
     return Object.assign(Object.create(this) as Evald, { call, functions: typedCalls(call) });
   }
 
@@ -112,7 +107,8 @@ export class Evald {
    * Runs a request that must take effect once. The first caller with a key runs `work`, and every repeat gets its response.
    *
    * Throws TakenError while the first caller is still working, and ConflictError if the key was used with another `fingerprint`, a
-   * digest of the request. If `work` throws, the request may be tried again, so it must throw only if it had no effect.
+   * digest of the request. If `work` throws, the request may be tried again, so it must throw only if it had no effect. After an
+   * UnknownOutcomeError of `work`, the key stays taken until its lease ends. An empty key is an error.
    *
    * The key's lease is renewed while `work` runs. Its response is stored even if the lease was lost, unless another caller has
    * started. During an outage that is retried for the time of the lease, and at least 5 s. If it fails, NotStoredError has the response.
@@ -154,7 +150,7 @@ export { Worker } from './worker.js';
 export { Lock } from './lock.js';
 export * from './errors.js';
 export type { HoldOptions, Settlement } from './account.js';
-export type { BalanceOptions, BalanceState } from './balance.js';
+export type { BalanceEntry, BalanceOptions, BalanceState, CheckoutOptions, Refund } from './balance.js';
 export { NotStoredError, type IdempotentOptions, type IdempotentWork, type StoredResponse } from './idempotent.js';
 export type { BoardOptions, Row } from './board.js';
 export type { CacheOptions, Serializer } from './cache.js';

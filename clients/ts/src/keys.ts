@@ -13,7 +13,12 @@ export function namespace(base: string, name: string | undefined): string {
       `a limiter, session store or cache needs a name, which keeps its data apart; '${UNNAMED}' reaches data that was stored without one`,
     );
   }
-  return text(name) === UNNAMED ? base : `${base}:${text(name).replace(/[%:{}]/g, encodeURIComponent)}`;
+  return text(name) === UNNAMED ? base : `${base}:${segment(name)}`;
+}
+
+/** A name or id as one segment of a key. */
+export function segment(name: string): string {
+  return text(name).replace(/[%:{}]/g, encodeURIComponent);
 }
 
 /** A key whose slot follows from the id. Throws TypeError if the id has no text form: all such callers would share one key. */

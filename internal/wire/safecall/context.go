@@ -11,3 +11,8 @@ func HasCallID(ctx context.Context) bool { return ctx.Value(callIDKey{}) != nil 
 func WithoutCallID(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callIDKey{}, nil)
 }
+
+// WithStamp returns a context for a write whose first attempt is stamped too.
+func WithStamp(ctx context.Context) context.Context {
+	return context.WithValue(ctx, stampedKey{}, true)
+}

@@ -35,6 +35,9 @@ func (e *UnknownOutcomeError) Unwrap() []error { return []error{ErrUnknownOutcom
 // callIDKey has no name of its own, so that it is the same type in package client and in every generated client.
 type callIDKey = struct{ EvaldCallID bool }
 
+// stampedKey marks the context of a write whose first attempt is stamped too.
+type stampedKey struct{}
+
 // WithCallID returns a context for one write, which then has this call id instead of an automatic one. Repeats with the same id and
 // arguments get the first reply.
 func WithCallID(ctx context.Context, id string) context.Context {
@@ -170,7 +173,7 @@ func (w *SentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words [
 	if words[0] == "EVAL" {
 		return nil, errors.New("the script cannot be loaded, and EVAL takes no call id")
 	}
-	v, rejection := w.requestWithID(ctx, rdb, words, needsID)
+	v, rejection := w.requestWithID(ctx, rdb, words, needsID || ctx.Value(stampedKey{}) != nil)
 	if !errorMatches(rejection, idsOff, idRejected) {
 		return v, rejection
 	}

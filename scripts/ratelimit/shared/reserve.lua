@@ -68,8 +68,8 @@ local function store_budget(b, tokens)
 end
 
 -- reserve_tokens makes the hold of b.id, or extends it.
-local function reserve_tokens(b, cost, duration)
+local function reserve_tokens(b, cost, duration, holder)
   sweep_holds(b)
-  put_hold(b, cost, duration)
+  put_hold(b, cost, duration, holder)
   store_budget(b, b.state == 'held' and 0 or -cost)
 end

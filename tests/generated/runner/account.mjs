@@ -30,6 +30,13 @@ export default {
   'connect.balance': (evald, { name, ...options }) => ({ account: evald.balance(name, options) }),
   'connect.budget': (evald, { owner, ...rule }) => ({ account: evald.limiter({ ...rule, algorithm: 'token_bucket' }).budget(owner) }),
   'balance.topUp': ({ account }, { id, amount }) => account.topUp(id, amount),
+  'balance.charge': ({ account }, { id, amount }) => account.charge(id, amount),
+  'balance.refund': ({ account }, { charge }) => account.refund(charge),
+  'balance.refundPart': ({ account }, { charge, id, amount }) => account.refundPart(charge, id, amount),
+  'balance.history': async ({ account }) => (await account.history())
+    .filter((e) => Math.abs(e.at.getTime() - Date.now()) < 365 * 86_400_000).map((e) => `${e.kind} ${e.id} ${e.amount} ${e.balance}`),
+  'connect.failingWork': (evald, { callId, amount, ...options }) =>
+    (callId ? evald.withCallId(callId) : evald).balance('ann', options).run('work', amount, () => Promise.reject(new Error('the work ran'))),
   'balance.get': ({ account }) => account.get(),
   ...Object.fromEntries(['budget', 'balance'].flatMap((kind) => Object.entries(shared).map(([name, f]) => [`${kind}.${name}`, f]))),
 };

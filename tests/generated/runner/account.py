@@ -3,6 +3,7 @@ from __future__ import annotations
 import asyncio
 import math
 from contextlib import suppress
+from datetime import datetime, timezone
 from types import SimpleNamespace
 from typing import Any
 
@@ -47,6 +48,17 @@ async def run(
             await work(hold)
 
 
+async def history(self: Any) -> list[str]:
+    entries = [e for e in await done(self.account.history()) if abs((e.at - datetime.now(timezone.utc)).days) < 365]
+    return [f"{e.kind} {e.id} {e.amount} {e.balance}" for e in entries]
+
+
+async def failing_work(app: Any, amount: int, callId: str = "", **options: Any) -> None:
+    hold = await done((app.with_call_id(callId) if callId else app).balance("ann", **options).hold("work", amount))
+    await done(hold.cancel())
+    raise RuntimeError("the work ran")
+
+
 def budget(app: Any, name: str, owner: str, **rule: Any) -> Any:
     return SimpleNamespace(account=app.limiter(TokenBucket(**rule), name=name).budget(owner))
 
@@ -66,6 +78,11 @@ OPERATIONS = {
     "connect.balance": lambda app, **options: SimpleNamespace(account=app.balance(**options)),
     "connect.budget": budget,
     "balance.topUp": lambda self, **call: self.account.top_up(**call),
+    "balance.charge": lambda self, **call: self.account.charge(**call),
+    "balance.refund": lambda self, **call: self.account.refund(**call),
+    "balance.refundPart": lambda self, **call: self.account.refund_part(**call),
+    "balance.history": history,
+    "connect.failingWork": failing_work,
     "balance.get": lambda self: self.account.get(),
     **{f"{kind}.{name}": operation for kind in ("budget", "balance") for name, operation in SHARED.items()},
 }

@@ -28,6 +28,8 @@ type Options struct {
 	Listener net.Listener
 	// BeforeRequest is called with each chunk of requests, which is forwarded when it returns.
 	BeforeRequest func(chunk []byte)
+	// EditReply is called with each chunk of replies, and returns what is forwarded in its place.
+	EditReply func(chunk []byte) []byte
 	// ByLine makes each line of the requests a chunk, with its line end.
 	ByLine bool
 	// Retransmit emulates TCP after an outage, which repeats one packet first. After a chunk that was delayed, the next one waits for
@@ -175,6 +177,9 @@ func (p *Proxy) forward(to, from net.Conn, replies bool, generation int) (stalle
 		chunk, err := read()
 		if !replies && len(chunk) > 0 && p.opts.BeforeRequest != nil {
 			p.opts.BeforeRequest(chunk)
+		}
+		if replies && len(chunk) > 0 && p.opts.EditReply != nil {
+			chunk = p.opts.EditReply(chunk)
 		}
 		v := p.decide(chunk, replies, generation)
 		if v.pause {

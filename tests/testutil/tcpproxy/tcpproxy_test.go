@@ -183,6 +183,14 @@ func TestBeforeRequest(t *testing.T) {
 	}
 }
 
+func TestEditReply(t *testing.T) {
+	p, s := start(t, Options{EditReply: func(chunk []byte) []byte { return append(chunk, '!') }})
+	near, far := s.connect(p)
+	near.pass("a", far)
+	far.send("b")
+	near.receive("b!")
+}
+
 func TestExchange(t *testing.T) {
 	p, s := start(t, Options{Exchange: func(command []string, send func() []byte) []byte {
 		if answer := send(); command[0] != "DROP" {

@@ -19,6 +19,7 @@ from evald.semaphore import Semaphore
 from evald.sessions import Sessions
 from evald.values import (
     GCRA,
+    BalanceEntry,
     BalanceState,
     DeadJob,
     Decision,
@@ -29,6 +30,7 @@ from evald.values import (
     Limit,
     Page,
     QueueState,
+    Refund,
     Row,
     Serializer,
     Session,
@@ -47,6 +49,7 @@ __all__ = [
     "GCRA",
     "Account",
     "Balance",
+    "BalanceEntry",
     "BalanceState",
     "Board",
     "Cache",
@@ -71,6 +74,7 @@ __all__ = [
     "Page",
     "Queue",
     "QueueState",
+    "Refund",
     "Row",
     "Semaphore",
     "Serializer",

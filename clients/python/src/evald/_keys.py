@@ -20,6 +20,11 @@ def tagged(base: str, id: object) -> str:
     return f"{base}:{{{text(id)}}}"
 
 
+def segment(name: object) -> str:
+    """A name or id as one segment of a key."""
+    return text(name).translate(_ESCAPES)
+
+
 def namespace(base: str, name: str | None) -> str:
     """What the keys of an instance begin with. A name can neither add a hash tag nor reach into another name's keys."""
     if name is None or not text(name):
@@ -27,4 +32,4 @@ def namespace(base: str, name: str | None) -> str:
             "a limiter, session store or cache needs a name, which keeps its data apart; "
             f'"{UNNAMED}" reaches data that was stored without one'
         )
-    return base if text(name) == UNNAMED else f"{base}:{text(name).translate(_ESCAPES)}"
+    return base if text(name) == UNNAMED else f"{base}:{segment(name)}"

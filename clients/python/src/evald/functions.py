@@ -30,6 +30,7 @@ _IDEMPOTENT: list[str] = [
     "rlock_extend",
     "rwlock_extend",
     "sem_refresh",
+    "balance_checkout_extend",
     "balance_extend",
     "rl_extend",
     "sess_count",
@@ -40,6 +41,45 @@ _IDEMPOTENT: list[str] = [
     "cache_renew",
     "idem_extend",
     "queue_extend",
+]
+# The writes whose first attempt is stamped too.
+_STAMPED: list[str] = [
+    "balance_charge",
+    "balance_checkout",
+    "balance_refund",
+]
+# The writes that never have the caller's own call id.
+_AUXILIARY: list[str] = [
+    "fairlock_acquire",
+    "fairlock_cancel",
+    "fairlock_release",
+    "leader_campaign",
+    "leader_resign",
+    "lock_acquire",
+    "lock_acquire_many",
+    "lock_release",
+    "lock_release_many",
+    "rlock_release",
+    "rwlock_read",
+    "rwlock_release",
+    "rwlock_write",
+    "sem_acquire",
+    "sem_release",
+    "balance_cancel",
+    "balance_checkout",
+    "balance_checkout_abort",
+    "balance_checkout_complete",
+    "balance_reserve",
+    "balance_settle",
+    "rl_cancel",
+    "rl_concurrency",
+    "rl_reserve",
+    "rl_settle",
+    "lb_create",
+    "idem_abort",
+    "idem_begin",
+    "idem_complete",
+    "stock_cancel",
 ]
 
 try:
@@ -261,10 +301,7 @@ class EvaldSender:
             return self._attempt(words, None)
         if words[1] in _IDEMPOTENT:
             return self._deliver(_Write(words, None, False))
-        return self._write(words, self._own_id(words[1]))
-
-    def _own_id(self, function: str) -> str | None:
-        return self._call_id
+        return self._write(words, None if words[1] in _AUXILIARY else self._call_id)
 
     def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
@@ -315,7 +352,7 @@ class EvaldSender:
         if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
             return self._request(write, "")
         try:
-            return self._request_with_id(write, write.call_id, needs_id)
+            return self._request_with_id(write, write.call_id, needs_id or kind == "calls" and words[1] in _STAMPED)
         except Exception as error:
             if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or self._knows_ids(*words[1:])):
                 raise
@@ -417,10 +454,7 @@ class AsyncEvaldSender:
             return await self._attempt(words, None)
         if words[1] in _IDEMPOTENT:
             return await self._deliver(_Write(words, None, False))
-        return await self._write(words, self._own_id(words[1]))
-
-    def _own_id(self, function: str) -> str | None:
-        return self._call_id
+        return await self._write(words, None if words[1] in _AUXILIARY else self._call_id)
 
     async def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
@@ -471,7 +505,7 @@ class AsyncEvaldSender:
         if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
             return await self._request(write, "")
         try:
-            return await self._request_with_id(write, write.call_id, needs_id)
+            return await self._request_with_id(write, write.call_id, needs_id or kind == "calls" and words[1] in _STAMPED)
         except Exception as error:
             if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or await self._knows_ids(*words[1:])):
                 raise
@@ -556,7 +590,7 @@ class CappedError(FunctionError):
 
 
 class ConflictError(FunctionError):
-    """The error CONFLICT of balance_reserve, balance_settle, balance_top_up, lb_create."""
+    """The error CONFLICT of balance_charge, balance_checkout, balance_checkout_complete, balance_refund, balance_reserve, balance_settle, balance_top_up, lb_create."""
 
     code = "CONFLICT"
 
@@ -574,13 +608,13 @@ class NoboardError(FunctionError):
 
 
 class OverflowError_(FunctionError):
-    """The error OVERFLOW of balance_settle, balance_top_up, seq_block."""
+    """The error OVERFLOW of balance_checkout_complete, balance_refund, balance_settle, balance_top_up, seq_block."""
 
     code = "OVERFLOW"
 
 
 class SettledError(FunctionError):
-    """The error SETTLED of balance_reserve."""
+    """The error SETTLED of balance_checkout, balance_reserve."""
 
     code = "SETTLED"
 
@@ -599,6 +633,10 @@ class UpgradeError(FunctionError):
 
 _DECLARED: dict[str, list[type[FunctionError]]] = {
     "rwlock_write": [UpgradeError],
+    "balance_charge": [ConflictError],
+    "balance_checkout": [ConflictError, SettledError],
+    "balance_checkout_complete": [ConflictError, OverflowError_],
+    "balance_refund": [ConflictError, OverflowError_],
     "balance_reserve": [ConflictError, SettledError],
     "balance_settle": [ConflictError, OverflowError_],
     "balance_top_up": [ConflictError, OverflowError_],
@@ -1627,6 +1665,64 @@ def _read_balance_cancel(reply: Any) -> bool:
     return r.boolean()
 
 
+class BalanceCharge(NamedTuple):
+    outcome: Literal["charged", "repeat", "insufficient"]
+    """repeat and insufficient write nothing"""
+    balance: int
+    """top-ups minus charges"""
+    available: int
+    """the balance minus its holds"""
+    backlog: int
+    """expired holds that still count as held. If it is not 0, balance_reap makes more available"""
+
+
+def _read_balance_charge(reply: Any) -> BalanceCharge:
+    r = _Reader(reply)
+    return BalanceCharge(r.word({"1": "charged", "0": "repeat", "-1": "insufficient"}), r.integer(), r.integer(), r.integer())
+
+
+class BalanceCheckout(NamedTuple):
+    state: Literal["started", "in_flight", "done", "mismatch", "insufficient"]
+    """only started writes; mismatch: another amount or fingerprint"""
+    status: str
+    """with done: the stored status"""
+    body: str
+    """with done: the stored response"""
+    available: int
+    """the balance minus its holds"""
+    backlog: int
+    """expired holds that still count as held. If it is not 0, balance_reap makes more available"""
+
+
+def _read_balance_checkout(reply: Any) -> BalanceCheckout:
+    r = _Reader(reply)
+    return BalanceCheckout(r.choice(), r.text(), r.text(), r.integer(), r.integer())
+
+
+def _read_balance_checkout_abort(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
+
+
+class BalanceCheckoutComplete(NamedTuple):
+    outcome: Literal["charged", "late", "repeat", "unknown"]
+    """as in balance_settle; with unknown nothing is stored"""
+    status: str
+    """the order's stored status"""
+    body: str
+    """the order's stored response"""
+
+
+def _read_balance_checkout_complete(reply: Any) -> BalanceCheckoutComplete:
+    r = _Reader(reply)
+    return BalanceCheckoutComplete(r.word({"1": "charged", "2": "late", "0": "repeat", "-1": "unknown"}), r.text(), r.text())
+
+
+def _read_balance_checkout_extend(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
+
+
 def _read_balance_extend(reply: Any) -> bool:
     r = _Reader(reply)
     return r.boolean()
@@ -1648,9 +1744,45 @@ def _read_balance_get(reply: Any) -> BalanceGet:
     return BalanceGet(r.integer(), r.integer(), r.integer(), r.integer())
 
 
+class BalanceHistoryRow(NamedTuple):
+    kind: Literal["top_up", "charge", "refund"]
+    """kind"""
+    id: str
+    """of the top-up or the charge; a refund has that of its charge"""
+    amount: int
+    """amount"""
+    balance: int
+    """after it"""
+    at: int
+    """its time in Unix ms"""
+
+
+class BalanceHistory(NamedTuple):
+    entries: list[BalanceHistoryRow]
+
+
+def _read_balance_history(reply: Any) -> BalanceHistory:
+    r = _Reader(reply)
+    return BalanceHistory(r.all(lambda r: BalanceHistoryRow(r.choice(), r.text(), r.integer(), r.integer(), r.integer())))
+
+
 def _read_balance_reap(reply: Any) -> int:
     r = _Reader(reply)
     return r.integer()
+
+
+class BalanceRefund(NamedTuple):
+    outcome: Literal["refunded", "repeat", "unknown"]
+    """repeat: it was refunded before; unknown: no such charge within its retention"""
+    refunded: int
+    """the sum of the charge's refunds"""
+    balance: int
+    """top-ups minus charges, plus refunds"""
+
+
+def _read_balance_refund(reply: Any) -> BalanceRefund:
+    r = _Reader(reply)
+    return BalanceRefund(r.word({"1": "refunded", "0": "repeat", "-1": "unknown"}), r.integer(), r.integer())
 
 
 class BalanceReserve(NamedTuple):
@@ -1713,7 +1845,7 @@ def _read_rl_at_most(reply: Any) -> RlAtMost:
 
 class RlCancel(NamedTuple):
     cancelled: bool
-    """false: the reservation was already settled, cancelled or expired"""
+    """false: the reservation was already settled, cancelled or expired, or stays for other attempts"""
     returned: int
     """tokens given back"""
     remaining: int
@@ -1979,11 +2111,45 @@ class Ratelimit:
             _raise_declared(name, error)
             raise
 
-    def balance_cancel(self, *, account: str, holds: str, costs: str, id: str) -> bool:
+    def balance_cancel(self, *, account: str, holds: str, costs: str, id: str, token: str | None = None) -> bool:
         """Cancel a hold on a prepaid balance, and charge nothing.
 
-        Returns false: it was already settled, cancelled or expired."""
-        return _read_balance_cancel(self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id)], False))
+        Returns false: it was already settled, cancelled or expired, or stays for other attempts."""
+        return _read_balance_cancel(self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id), *_up_to(("token", token, None))], False))
+
+    def balance_charge(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceCharge:
+        """Charge an amount to a prepaid balance if it is available, once for each id.
+
+        Error CONFLICT: the id was charged, or has a hold, with another amount."""
+        return _read_balance_charge(self._call("balance_charge", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+
+    def balance_checkout(self, *, account: str, holds: str, costs: str, order: str, id: str, amount: int, token: str, fingerprint: str, lease: float | timedelta, hold: float | timedelta) -> BalanceCheckout:
+        """Begin an attempt to deliver an order, with its price on hold. A repeat of a finished order gets the stored response.
+
+        Error CONFLICT: the id has a hold of another amount, which may have expired.
+
+        Error SETTLED: the id was charged, but not by a checkout."""
+        return _read_balance_checkout(self._call("balance_checkout", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(amount), _text(token), _text(fingerprint), _text(_duration(lease, 1000)), _text(_duration(hold, 1000))], False))
+
+    def balance_checkout_abort(self, *, account: str, holds: str, costs: str, order: str, id: str, token: str) -> bool:
+        """End an attempt that has delivered nothing. The order can be retried at once, and its hold stays only for other attempts.
+
+        Returns false: the order is done, or this is a repeat."""
+        return _read_balance_checkout_abort(self._call("balance_checkout_abort", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(token)], False))
+
+    def balance_checkout_complete(self, *, account: str, holds: str, costs: str, order: str, id: str, amount: int, token: str, fingerprint: str, status: str, body: str, retention: float | timedelta | None = None) -> BalanceCheckoutComplete:
+        """Charge a delivered order and store its response, in one step. The first completion counts, also after its lease.
+
+        Error CONFLICT: the id was charged for another amount or fingerprint.
+
+        Error OVERFLOW: the debt would exceed 10^15."""
+        return _read_balance_checkout_complete(self._call("balance_checkout_complete", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(amount), _text(token), _text(fingerprint), _text(status), _text(body), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+
+    def balance_checkout_extend(self, *, account: str, holds: str, costs: str, order: str, id: str, token: str, lease: float | timedelta, hold: float | timedelta) -> bool:
+        """Renew the lease and the hold of an attempt at an order, unless another attempt has started.
+
+        Returns false: the attempt has ended, or another has started."""
+        return _read_balance_checkout_extend(self._call("balance_checkout_extend", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(token), _text(_duration(lease, 1000)), _text(_duration(hold, 1000))], False))
 
     def balance_extend(self, *, account: str, holds: str, costs: str, id: str, hold: float | timedelta) -> bool:
         """Extend a hold on a prepaid balance, unless it has ended.
@@ -1999,27 +2165,43 @@ class Ratelimit:
         """Yields the reply of balance_get, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_balance_get, "balance_get", [_text(account), _text(holds), _text(costs)], [])
 
+    def balance_history(self, *, account: str) -> BalanceHistory:
+        """List the latest top-ups, charges and refunds of a prepaid balance, newest first. It keeps 100."""
+        return _read_balance_history(self._call("balance_history", [_text(account)], [], True))
+
+    def watch_balance_history(self, *, account: str) -> _Generator[BalanceHistory, None, None]:
+        """Yields the reply of balance_history, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_balance_history, "balance_history", [_text(account)], [])
+
     def balance_reap(self, *, account: str, holds: str, costs: str) -> int:
         """Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.
 
         Returns expired holds and old records that remain."""
         return _read_balance_reap(self._call("balance_reap", [_text(account), _text(holds), _text(costs)], [], False))
 
-    def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta) -> BalanceReserve:
+    def balance_refund(self, *, account: str, holds: str, costs: str, charge: str, amount: int | None = None, id: str | None = None) -> BalanceRefund:
+        """Give a charge, or a part of it, back to a prepaid balance. The refunds of a charge never exceed it.
+
+        Error CONFLICT: the amount exceeds what is left of the charge, or the id was used with another amount.
+
+        Error OVERFLOW: the balance would exceed 10^15."""
+        return _read_balance_refund(self._call("balance_refund", [_text(account), _text(holds), _text(costs)], [_text(charge), *_up_to(("amount", amount, None), ("id", id, None))], False))
+
+    def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta, token: str | None = None) -> BalanceReserve:
         """Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.
 
         Error CONFLICT: the id has a hold of another amount, which may have expired.
 
         Error SETTLED: the id has been charged."""
-        return _read_balance_reserve(self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
+        return _read_balance_reserve(self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000)), *_up_to(("token", token, None))], False))
 
-    def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceSettle:
+    def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, token: str | None = None) -> BalanceSettle:
         """Charge the actual amount of a hold once, also if it has expired or the balance goes negative.
 
         Error CONFLICT: the id was settled with another amount.
 
         Error OVERFLOW: the debt would exceed 10^15."""
-        return _read_balance_settle(self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+        return _read_balance_settle(self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("token", token, None))], False))
 
     def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
         """Add a payment to a prepaid balance, once for each id.
@@ -2033,9 +2215,9 @@ class Ratelimit:
         """Consume as many units as a GCRA rate limit allows now, up to a maximum."""
         return _read_rl_at_most(self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta) -> RlCancel:
+    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta, token: str | None = None) -> RlCancel:
         """Cancel a reservation made by rl_reserve, and return its tokens to the bucket."""
-        return _read_rl_cancel(self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+        return _read_rl_cancel(self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("token", token, None))], False))
 
     def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         """Limit concurrent requests. Each holds a slot until it calls sem_release or its lease expires."""
@@ -2079,9 +2261,9 @@ class Ratelimit:
         """Refund the units recorded in a receipt, at most once, if they still count against the rate limit."""
         return _read_rl_refund(self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> RlReserve:
+    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta, token: str | None = None) -> RlReserve:
         """Reserve an estimated number of tokens from a token bucket, until rl_settle, rl_cancel or expiry."""
-        return _read_rl_reserve(self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
+        return _read_rl_reserve(self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000)), *_up_to(("token", token, None))], False))
 
     def rl_reset(self, *, limits: Sequence[str]) -> int:
         """Reset rate limits by deleting their keys.
@@ -2089,9 +2271,9 @@ class Ratelimit:
         Returns keys that existed and were deleted."""
         return _read_rl_reset(self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
+    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, token: str | None = None) -> RlSettle:
         """Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative."""
-        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("token", token, None))], False))
 
     def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         """Limit calls with a sliding window counter, which is approximate and uses constant memory."""
@@ -2119,8 +2301,23 @@ class AsyncRatelimit:
             _raise_declared(name, error)
             raise
 
-    async def balance_cancel(self, *, account: str, holds: str, costs: str, id: str) -> bool:
-        return _read_balance_cancel(await self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id)], False))
+    async def balance_cancel(self, *, account: str, holds: str, costs: str, id: str, token: str | None = None) -> bool:
+        return _read_balance_cancel(await self._call("balance_cancel", [_text(account), _text(holds), _text(costs)], [_text(id), *_up_to(("token", token, None))], False))
+
+    async def balance_charge(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceCharge:
+        return _read_balance_charge(await self._call("balance_charge", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+
+    async def balance_checkout(self, *, account: str, holds: str, costs: str, order: str, id: str, amount: int, token: str, fingerprint: str, lease: float | timedelta, hold: float | timedelta) -> BalanceCheckout:
+        return _read_balance_checkout(await self._call("balance_checkout", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(amount), _text(token), _text(fingerprint), _text(_duration(lease, 1000)), _text(_duration(hold, 1000))], False))
+
+    async def balance_checkout_abort(self, *, account: str, holds: str, costs: str, order: str, id: str, token: str) -> bool:
+        return _read_balance_checkout_abort(await self._call("balance_checkout_abort", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(token)], False))
+
+    async def balance_checkout_complete(self, *, account: str, holds: str, costs: str, order: str, id: str, amount: int, token: str, fingerprint: str, status: str, body: str, retention: float | timedelta | None = None) -> BalanceCheckoutComplete:
+        return _read_balance_checkout_complete(await self._call("balance_checkout_complete", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(amount), _text(token), _text(fingerprint), _text(status), _text(body), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+
+    async def balance_checkout_extend(self, *, account: str, holds: str, costs: str, order: str, id: str, token: str, lease: float | timedelta, hold: float | timedelta) -> bool:
+        return _read_balance_checkout_extend(await self._call("balance_checkout_extend", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(token), _text(_duration(lease, 1000)), _text(_duration(hold, 1000))], False))
 
     async def balance_extend(self, *, account: str, holds: str, costs: str, id: str, hold: float | timedelta) -> bool:
         return _read_balance_extend(await self._call("balance_extend", [_text(account), _text(holds), _text(costs)], [_text(id), _text(_duration(hold, 1000))], False))
@@ -2131,14 +2328,23 @@ class AsyncRatelimit:
     def watch_balance_get(self, *, account: str, holds: str, costs: str) -> _AsyncGenerator[BalanceGet, None]:
         return _watch_async(self._redis, _read_balance_get, "balance_get", [_text(account), _text(holds), _text(costs)], [])
 
+    async def balance_history(self, *, account: str) -> BalanceHistory:
+        return _read_balance_history(await self._call("balance_history", [_text(account)], [], True))
+
+    def watch_balance_history(self, *, account: str) -> _AsyncGenerator[BalanceHistory, None]:
+        return _watch_async(self._redis, _read_balance_history, "balance_history", [_text(account)], [])
+
     async def balance_reap(self, *, account: str, holds: str, costs: str) -> int:
         return _read_balance_reap(await self._call("balance_reap", [_text(account), _text(holds), _text(costs)], [], False))
 
-    async def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta) -> BalanceReserve:
-        return _read_balance_reserve(await self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000))], False))
+    async def balance_refund(self, *, account: str, holds: str, costs: str, charge: str, amount: int | None = None, id: str | None = None) -> BalanceRefund:
+        return _read_balance_refund(await self._call("balance_refund", [_text(account), _text(holds), _text(costs)], [_text(charge), *_up_to(("amount", amount, None), ("id", id, None))], False))
 
-    async def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None) -> BalanceSettle:
-        return _read_balance_settle(await self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"))], False))
+    async def balance_reserve(self, *, account: str, holds: str, costs: str, id: str, amount: int, hold: float | timedelta, token: str | None = None) -> BalanceReserve:
+        return _read_balance_reserve(await self._call("balance_reserve", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), _text(_duration(hold, 1000)), *_up_to(("token", token, None))], False))
+
+    async def balance_settle(self, *, account: str, holds: str, costs: str, id: str, amount: int, retention: float | timedelta | None = None, token: str | None = None) -> BalanceSettle:
+        return _read_balance_settle(await self._call("balance_settle", [_text(account), _text(holds), _text(costs)], [_text(id), _text(amount), *_up_to(("retention", _duration(retention, 1000), "86400000"), ("token", token, None))], False))
 
     async def balance_top_up(self, *, account: str, id: str, amount: int) -> BalanceTopUp:
         return _read_balance_top_up(await self._call("balance_top_up", [_text(account)], [_text(id), _text(amount)], False))
@@ -2146,8 +2352,8 @@ class AsyncRatelimit:
     async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: float | timedelta, most: int) -> RlAtMost:
         return _read_rl_at_most(await self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta) -> RlCancel:
-        return _read_rl_cancel(await self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta, token: str | None = None) -> RlCancel:
+        return _read_rl_cancel(await self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("token", token, None))], False))
 
     async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         return _read_rl_concurrency(await self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
@@ -2179,14 +2385,14 @@ class AsyncRatelimit:
     async def rl_refund(self, *, key: str, receipt: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlRefund:
         return _read_rl_refund(await self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> RlReserve:
-        return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
+    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta, token: str | None = None) -> RlReserve:
+        return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000)), *_up_to(("token", token, None))], False))
 
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
         return _read_rl_reset(await self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
-        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
+    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta, token: str | None = None) -> RlSettle:
+        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000)), *_up_to(("token", token, None))], False))
 
     async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
@@ -4634,6 +4840,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N waiters
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_acquire 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1 10000 3000
 redis.register_function{
@@ -4687,6 +4894,7 @@ end),
 -- @reply left (bool) false: was not in the queue
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_cancel 3 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive w1
 redis.register_function{
@@ -4717,6 +4925,7 @@ end),
 -- @reply outcome (1=released|0=taken|-1=absent) taken: another owner holds it; absent: it is not held
 -- @complexity O(log N) with N waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL fairlock_release 4 fair:{gpu} fair:{gpu}:queue fair:{gpu}:alive fair:{gpu}:seq w1
 redis.register_function{
@@ -4909,6 +5118,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL leader_campaign 2 leader:{cron} leader:{cron}:epoch node-1 10000 10.0.0.1:80
 redis.register_function{
@@ -4946,6 +5156,7 @@ end),
 -- @reply outcome (1=resigned|0=taken|-1=absent) taken: another candidate is the leader; absent: there is no leader
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL leader_resign 2 leader:{cron} leader:{cron}:epoch node-1
 redis.register_function{
@@ -4980,6 +5191,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_acquire 2 lock:{report} lock:{report}:fence 5f0c1e 10000
 redis.register_function{
@@ -5019,6 +5231,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_acquire_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e 10000
 redis.register_function{
@@ -5279,6 +5492,7 @@ end),
 -- @reply outcome (1=released|0=taken|-1=absent) taken: another owner holds it; absent: it expired or was already released
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_release 1 lock:{report} 5f0c1e
 redis.register_function{
@@ -5310,6 +5524,7 @@ end),
 -- @reply index (count) of the first lock that was not the caller's, from 1; 0 = all were
 -- @complexity O(n) with n locks
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lock_release_many 2 lock:{acc}:1 lock:{acc}:2 5f0c1e
 redis.register_function{
@@ -5429,6 +5644,7 @@ end),
 -- @change An answer that is kept already keeps its latch_ttl.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rlock_release 3 rlock:{job} rlock:{job}:free rlock:{job}:latch:w1 w1 req-2 60000
 redis.register_function{
@@ -5521,6 +5737,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_read 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 10000
 redis.register_function{
@@ -5558,6 +5775,7 @@ end),
 -- @reply outcome (1=released|-1=lost) lost: the caller did not hold it
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_release 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting r1 read
 redis.register_function{
@@ -5602,6 +5820,7 @@ end),
 -- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rwlock_write 3 rw:{doc}:readers rw:{doc}:writer rw:{doc}:waiting w1 10000 500
 redis.register_function{
@@ -5666,6 +5885,7 @@ end),
 -- @change A new max applies at once, but revokes no permit. A holder keeps its weight, and its lease is never shortened.
 -- @complexity O(log N) with N holders; with weights O(N) for retry; plus up to 100 waiters
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL sem_acquire 5 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants w1 5 1 10000 1000
 redis.register_function{
@@ -5809,6 +6029,7 @@ end),
 -- @reply outcome (1=released|-1=lost) lost: the permits expired or were already released, or the caller only waited
 -- @complexity O(log N) with N holders, plus up to 100 waiters
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL sem_release 6 sem:{db} sem:{db}:weights sem:{db}:queue sem:{db}:alive sem:{db}:wants sem:{db}:wake w1
 redis.register_function{
@@ -5860,7 +6081,7 @@ redis.register_function{
 """,
     ),
     "ratelimit": (
-        ("balance_cancel", "balance_extend", "balance_get", "balance_reap", "balance_reserve", "balance_settle", "balance_top_up", "rl_at_most", "rl_cancel", "rl_concurrency", "rl_extend", "rl_fixed", "rl_gcra", "rl_leaky", "rl_multi", "rl_peek", "rl_penalty", "rl_refund", "rl_reserve", "rl_reset", "rl_settle", "rl_sliding_counter", "rl_sliding_log", "rl_token_bucket"),
+        ("balance_cancel", "balance_charge", "balance_checkout", "balance_checkout_abort", "balance_checkout_complete", "balance_checkout_extend", "balance_extend", "balance_get", "balance_history", "balance_reap", "balance_refund", "balance_reserve", "balance_settle", "balance_top_up", "rl_at_most", "rl_cancel", "rl_concurrency", "rl_extend", "rl_fixed", "rl_gcra", "rl_leaky", "rl_multi", "rl_peek", "rl_penalty", "rl_refund", "rl_reserve", "rl_reset", "rl_settle", "rl_sliding_counter", "rl_sliding_log", "rl_token_bucket"),
         """#!lua name=ratelimit
 -- @library ratelimit
 -- @purpose Rate limits by seven algorithms, several limits in one call, refunds, penalties, budgets, prepaid balances.
@@ -5933,17 +6154,42 @@ local function protect(key)
   end
 end
 
+-- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
+-- of earlier releases read the number and ignore the note. If they write the number, the note is gone.
+
+local function with_note(number, ...)
+  return string.format('%.0f', number) .. '\\0' .. string.format(string.rep('%.0f ', select('#', ...)), ...)
+end
+
+-- note_of returns the numbers of a value's note; none if it has no note.
+local function note_of(value)
+  local note, from = {}, value and string.find(value, '\\0', 1, true)
+  if from then
+    for word in string.gmatch(string.sub(value, from + 1), '%d+') do
+      note[#note + 1] = tonumber(word)
+    end
+  end
+  return note
+end
+
 -- Holds on a budget or a balance, and the records that make a settlement count once. The keys are a sorted set of deadlines and a
 -- hash of amounts.
 --
 -- A hold that expires or is settled leaves a record. A settlement is charged if it finds a hold or the record of an expired one, so
 -- that a repeat is never charged, however late it comes. Records share the keys of the holds, because callers of 0.7.0 pass no others.
 -- They have names, scores and values that the functions of 0.7.0 pass over.
+--
+-- Several attempts at the same work can share a hold, as after a double click. Each names itself with a token, and the note of the
+-- hold's amount lists these holders. So an attempt that fails withdraws only itself, and one that succeeds can always be charged.
 
 local RECORD = '\\0record\\0' -- with the id, a record's name. Its value is the state and the amount
 local RECORD_SCORE = 1000000000000000 -- plus the moment at which it is forgotten, a record's score
 local EXPIRED_RETENTION = 2592000000 -- 30 days
 local SWEEP = 100 -- expired holds, and old records, that a call removes in passing
+
+local MAX_HOLDERS = 16 -- further attempts count as ANONYMOUS
+local ANONYMOUS = 0 -- the holder that stands for calls without a token, and the only one of a hold without a note
+local LAPSED = 1 -- the holder that stands for those of an earlier hold of the id, which may still settle
 
 local settlement = {charged = 1, late = 2, repeated = 0, unknown = -1, conflict = -2}
 
@@ -5951,11 +6197,41 @@ local function needs_hold_id(id)
   return needs_text(id, 'id') or needs(string.sub(id, 1, #RECORD) ~= RECORD, 'id must not begin with \\\\0record\\\\0')
 end
 
+local function needs_token(token)
+  return token and needs_text(token, 'token')
+end
+
+-- holder_of returns the number that stands for a token in a note.
+local function holder_of(token)
+  return token and tonumber(string.sub(redis.sha1hex(token), 1, 12), 16) + LAPSED + 1 or ANONYMOUS
+end
+
+local function without_holder(holders, holder)
+  local others = {}
+  for _, other in ipairs(holders) do
+    if other ~= holder then
+      others[#others + 1] = other
+    end
+  end
+  return others
+end
+
+-- parse_record returns the state, the amount and the score of the record with that name and value, unless it is forgotten.
+local function parse_record(h, name, value)
+  local score = value and tonumber(redis.call('ZSCORE', h.holds, name))
+  if score and score > RECORD_SCORE + h.now then
+    local state, amount = string.match(value, '^(%a+) (%d+)$')
+    return state, tonumber(amount), score
+  end
+end
+
 -- read_holds writes nothing, and fails on keys of another type. Its result has:
 --   due       up to limit expired holds, and that of id if it has expired; each {id, deadline, amount}
---   state     of id: 'held', 'expired', 'settled', or nil if it is unknown
+--   state     of id: 'held', 'expired', 'cancelled' (but an attempt may still settle), 'settled', or nil if it is unknown
 --   amount    that id holds or held, or that it was charged
 --   deadline  of id's hold
+--   holders   of id's hold, while it is held
+--   score     of id's record
 local function read_holds(keys, id, now, limit)
   local h = {holds = keys[2], costs = keys[3], id = id, now = now, limit = limit, due = {}}
   redis.call('HLEN', h.costs)
@@ -5972,15 +6248,15 @@ local function read_holds(keys, id, now, limit)
   h.amount = tonumber(stored[1])
   h.deadline = h.amount and tonumber(redis.call('ZSCORE', h.holds, id))
   if h.deadline and h.deadline > now then
-    h.state = 'held'
+    h.state, h.holders = 'held', note_of(stored[1])
+    h.holders[1] = h.holders[1] or ANONYMOUS
   elseif h.deadline then
     h.state = h.deadline + EXPIRED_RETENTION > now and 'expired' or nil
     if not listed then
       h.due[#h.due + 1] = {id = id, deadline = h.deadline, amount = h.amount}
     end
-  elseif stored[2] and (tonumber(redis.call('ZSCORE', h.holds, RECORD .. id)) or 0) > RECORD_SCORE + now then
-    local state, amount = string.match(stored[2], '^(%a+) (%d+)$')
-    h.state, h.amount = state, tonumber(amount)
+  else
+    h.state, h.amount, h.score = parse_record(h, RECORD .. id, stored[2])
   end
   return h
 end
@@ -6007,15 +6283,26 @@ local function sweep_holds(h)
   end
 end
 
--- put_hold makes or extends the hold of h.id. It never shortens one.
-local function put_hold(h, amount, duration)
-  local deadline = h.now + duration
+local function store_hold(h, amount, deadline, holders)
+  local plain = #holders == 1 and holders[1] == ANONYMOUS
+  put_entry(h, h.id, deadline, plain and int(amount) or with_note(amount, unpack(holders)))
+end
+
+-- put_hold makes or extends the hold of h.id, and never shortens one. Only an extension has no holder.
+local function put_hold(h, amount, duration, holder)
+  local deadline, holders = h.now + duration, {}
   if h.state == 'held' then
-    amount, deadline = h.amount, math.max(deadline, h.deadline)
+    amount, deadline, holders = h.amount, math.max(deadline, h.deadline), h.holders
   elseif h.state then
     drop_entries(h, RECORD .. h.id)
+    holders[1] = h.state ~= 'settled' and LAPSED or nil
   end
-  put_entry(h, h.id, deadline, int(amount))
+  if holder and #without_holder(holders, holder) == #holders then
+    holder = #holders < MAX_HOLDERS and holder or ANONYMOUS
+    holders = without_holder(holders, holder)
+    holders[#holders + 1] = holder
+  end
+  store_hold(h, amount, deadline, holders)
 end
 
 -- end_hold removes the hold of h.id or its record, and returns the amount that it still held.
@@ -6024,27 +6311,63 @@ local function end_hold(h)
   return h.state == 'held' and h.amount or 0
 end
 
--- settle_hold is end_hold, but leaves the record of a settlement.
-local function settle_hold(h, actual, retention)
+-- record_hold is end_hold, but leaves a record.
+local function record_hold(h, state, amount, retention)
   local held = end_hold(h)
-  put_entry(h, RECORD .. h.id, RECORD_SCORE + h.now + retention, 'settled ' .. int(actual))
+  put_entry(h, RECORD .. h.id, RECORD_SCORE + h.now + retention, state .. ' ' .. int(amount))
   return held
 end
 
+-- cancel_hold sweeps, and cancels the hold of h.id: with a token for that attempt, and without one for all. It returns the amount
+-- that this has freed, or nil if it has written nothing.
+local function cancel_hold(h, token)
+  local others = h.state == 'held' and without_holder(h.holders, holder_of(token))
+  if token and (not others or #others == #h.holders) or not others and h.state ~= 'expired' then
+    return nil
+  end
+  sweep_holds(h)
+  if others and #others == 0 then
+    return end_hold(h)
+  elseif not token then
+    return record_hold(h, 'cancelled', h.amount, EXPIRED_RETENTION)
+  elseif #others == 1 and others[1] == LAPSED then
+    return record_hold(h, 'expired', h.amount, EXPIRED_RETENTION)
+  end
+  store_hold(h, h.amount, h.deadline, others)
+  return 0
+end
+
 -- settlement_of decides a settlement: a positive outcome is to be charged.
-local function settlement_of(h, actual)
+local function settlement_of(h, actual, token)
   if h.state == 'held' then
     return settlement.charged
   elseif h.state == 'settled' then
     return h.amount == actual and settlement.repeated or settlement.conflict
-  elseif h.state == 'expired' then
+  elseif h.state == 'expired' or h.state == 'cancelled' and token then
     return settlement.late
   end
   return settlement.unknown
 end
 
+-- The history of a balance: a ring of fields in the account's hash. entries counts them, and entry:<n modulo HISTORY> has the time, kind,
+-- amount, resulting balance and id of entry n.
+local HISTORY = 100
+
+local function history_field(n)
+  return 'entry:' .. int(n % HISTORY)
+end
+
+local function history_length(account)
+  return tonumber(redis.call('HMGET', account, 'entries')[1]) or 0
+end
+
+local function add_history(account, now, kind, id, amount, balance)
+  local n, entry = history_length(account), table.concat({int(now), kind, int(amount), int(balance), id}, ' ')
+  redis.call('HSET', account, 'entries', int(n + 1), history_field(n), entry)
+end
+
 -- A prepaid balance: top-ups minus charges, with holds. The account's hash has the fields balance, held (the sum of the holds that
--- are not swept) and topup:<id>. No key has a TTL, so that Redis's volatile policies leave them alone too.
+-- are not swept), topup:<id> and those of the history. No key has a TTL, so that Redis's volatile policies leave them alone too.
 
 local MAX_AMOUNT = 1000000000000000 -- of an amount, a balance and a debt: every sum of them is exact in a double
 
@@ -6055,6 +6378,11 @@ local function parse_amount(s, min)
     return nil, needs(false, 'amount must be a whole number from ' .. min .. ' to 1000000000000000')
   end
   return amount
+end
+
+local function parse_retention(s)
+  local retention = whole(s or 86400000, 60000, MAX_MS)
+  return retention, needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
 end
 
 local function amount_conflict(verb, earlier, amount)
@@ -6089,6 +6417,92 @@ local function store_balance(b)
   protect(b.costs)
 end
 
+-- hold_error returns the error reply if b.id cannot hold that amount, however much is available.
+local function hold_error(b, amount)
+  if b.state == 'settled' then
+    return redis.error_reply('SETTLED the id has been charged ' .. int(b.amount))
+  elseif (b.state == 'held' or b.state == 'expired') and b.amount ~= amount then
+    return amount_conflict('reserved', b.amount, amount)
+  end
+end
+
+local function is_covered(b, amount)
+  return b.state == 'held' or b.balance - b.held >= amount
+end
+
+-- hold_balance makes or extends the hold of b.id.
+local function hold_balance(b, amount, duration, holder)
+  b.held = b.held + (b.state == 'held' and 0 or amount)
+  sweep_holds(b)
+  put_hold(b, amount, duration, holder)
+  store_balance(b)
+end
+
+-- cancel_balance is cancel_hold.
+local function cancel_balance(b, token)
+  local freed = cancel_hold(b, token)
+  if freed then
+    b.held = b.held - freed
+    store_balance(b)
+  end
+  return freed
+end
+
+-- charge_balance ends the hold of b.id, if it has one, with a charge.
+local function charge_balance(b, amount, retention)
+  sweep_holds(b)
+  b.balance, b.held = b.balance - amount, b.held - record_hold(b, 'settled', amount, retention)
+  add_history(b.account, b.now, 'charge', b.id, amount, b.balance)
+  store_balance(b)
+end
+
+-- settle_balance charges the hold of b.id once. It returns the outcome, or nil and an error reply.
+local function settle_balance(b, amount, retention, token)
+  local outcome = settlement_of(b, amount, token)
+  if outcome == settlement.conflict then
+    return nil, amount_conflict('settled', b.amount, amount)
+  elseif outcome > 0 and b.balance - amount < -MAX_AMOUNT then
+    return nil, redis.error_reply('OVERFLOW the debt would exceed 1000000000000000')
+  elseif outcome > 0 then
+    charge_balance(b, amount, retention)
+  end
+  return outcome
+end
+
+-- The record of a checkout, whose hold has the order's id. Its fields are:
+--   state          'started' or 'done'
+--   print, amount  what the order is for
+--   token, lease   the attempt that is working, and the moment at which another may start
+--   status, body   the response, once it is done
+--   aborted        in its note, the last attempts that gave up. Their first calls may still be on their way, and must not start them
+
+local function read_order(key)
+  local state, print, amount, token, lease, status, body, aborted =
+    unpack(redis.call('HMGET', key, 'state', 'print', 'amount', 'token', 'lease', 'status', 'body', 'aborted'))
+  return {key = key, state = state, print = print, amount = tonumber(amount), token = token, lease = tonumber(lease), status = status,
+    body = body, aborted = note_of(aborted)}
+end
+
+local function has_aborted(order, token)
+  return #without_holder(order.aborted, holder_of(token)) < #order.aborted
+end
+
+local function store_order(order, ttl, ...)
+  redis.call('HSET', order.key, ...)
+  redis.call('PEXPIRE', order.key, int(ttl))
+  protect(order.key)
+end
+
+-- parse_order_times returns an attempt's lease, and for how long from now its funds are held; or nil, nil and an error reply.
+local function parse_order_times(lease, hold)
+  lease, hold = whole(lease, 1, MAX_MS), whole(hold, 1, MAX_MS)
+  local bad = needs_ms(lease, 'lease') or needs_ms(hold, 'hold')
+  if bad then
+    return nil, nil, bad
+  end
+  return lease, lease + hold
+end
+
 -- The reply all limits share: limited, limit, remaining, retry_after, reset_after (times in ms).
 
 local MAX_LIMIT = 1000000000
@@ -6107,24 +6521,6 @@ end
 
 local function needs_cost(n)
   return needs(n, 'cost must be a whole number from 0 to 1000000000')
-end
-
--- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
--- of earlier releases read the number and ignore the note. If they write the number, the note is gone.
-
-local function with_note(number, ...)
-  return string.format('%.0f', number) .. '\\0' .. string.format(string.rep('%.0f ', select('#', ...)), ...)
-end
-
--- note_of returns the numbers of a value's note; none if it has no note.
-local function note_of(value)
-  local note, from = {}, value and string.find(value, '\\0', 1, true)
-  if from then
-    for word in string.gmatch(string.sub(value, from + 1), '%d+') do
-      note[#note + 1] = tonumber(word)
-    end
-  end
-  return note
 end
 
 -- The state of rl_gcra and rl_leaky. A meter is the moment (tat, us) at which all units have drained, with its rule: us per
@@ -6432,9 +6828,9 @@ local function store_budget(b, tokens)
 end
 
 -- reserve_tokens makes the hold of b.id, or extends it.
-local function reserve_tokens(b, cost, duration)
+local function reserve_tokens(b, cost, duration, holder)
   sweep_holds(b)
-  put_hold(b, cost, duration)
+  put_hold(b, cost, duration, holder)
   store_budget(b, b.state == 'held' and 0 or -cost)
 end
 
@@ -6868,13 +7264,15 @@ end
 
 -- @name balance_cancel
 -- @purpose Cancel a hold on a prepaid balance, and charge nothing.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @arg id (string) the hold's id, which may then be reserved again
--- @reply cancelled (bool) false: it was already settled, cancelled or expired
+-- @arg [token] (string) cancels only for this attempt: the hold stays while others share it
+-- @reply cancelled (bool) false: it was already settled, cancelled or expired, or stays for other attempts
 -- @complexity O(log N) with N holds and records
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.8.0
 -- @example FCALL balance_cancel 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-1
 redis.register_function{
@@ -6882,25 +7280,271 @@ redis.register_function{
   description = \"Cancel a hold on a prepaid balance, and charge nothing.\",
   flags = {'allow-oom'},
   callback = part('balance_cancel', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_cancel 3 account holds costs id') end
+if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_cancel 3 account holds costs id [token]') end
 
+local id, token = ARGV[1], ARGV[2]
+local bad = needs_hold_id(id) or needs_token(token)
+if bad then return bad end
+
+local freed = cancel_balance(open_balance(KEYS, id, now_ms(), SWEEP), token)
+return (freed or 0) > 0 and 1 or 0
+end),
+}
+
+-- @name balance_charge
+-- @purpose Charge an amount to a prepaid balance if it is available, once for each id.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg id (string) the charge's id; if it has a hold of this amount, that is settled
+-- @arg amount (count) 1 to 10^15
+-- @arg [retention=86400000] (ms) how long the id is known, and the charge can be refunded; at least a minute
+-- @reply outcome (1=charged|0=repeat|-1=insufficient) repeat and insufficient write nothing
+-- @reply balance (integer) top-ups minus charges
+-- @reply available (integer) the balance minus its holds
+-- @reply backlog (count) expired holds that still count as held. If it is not 0, balance_reap makes more available
+-- @error CONFLICT the id was charged, or has a hold, with another amount
+-- @change A charged id keeps its retention.
+-- @complexity O(log N) with N holds and records
+-- @flags none
+-- @stamped
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_charge 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-3 300
+redis.register_function{
+  function_name = 'balance_charge',
+  description = \"Charge an amount to a prepaid balance if it is available, once for each id.\",
+  flags = {},
+  callback = part('balance_charge', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_charge 3 account holds costs id amount [retention]') end
 local id = ARGV[1]
-local bad = needs_hold_id(id)
+local amount, bad = parse_amount(ARGV[2], 1)
+local retention, bad_retention = parse_retention(ARGV[3])
+bad = bad or needs_hold_id(id) or bad_retention
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-if b.state == 'held' or b.state == 'expired' then
-  sweep_holds(b)
-  b.held = b.held - end_hold(b)
-  store_balance(b)
+local backlog = balance_backlog(b)
+if b.state == 'settled' then
+  return b.amount == amount and {0, b.balance, b.balance - b.held, backlog} or amount_conflict('settled', b.amount, amount)
 end
-return b.state == 'held' and 1 or 0
+bad = hold_error(b, amount)
+if bad then return bad end
+
+local covered = is_covered(b, amount)
+if covered then
+  charge_balance(b, amount, retention)
+end
+return {covered and 1 or -1, b.balance, b.balance - b.held, backlog}
+end),
+}
+
+-- @name balance_checkout
+-- @purpose Begin an attempt to deliver an order, with its price on hold. A repeat of a finished order gets the stored response.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @key order (hash) the order's lease and response
+-- @arg id (string) the order's id, which is also that of its hold and its charge
+-- @arg amount (count) the price: 1 to 10^15
+-- @arg token (string) a random token that names this attempt
+-- @arg fingerprint (string) what is ordered, or a digest of that; it detects reuse of the id
+-- @arg lease (ms) time after which another attempt may start; balance_checkout_extend renews it
+-- @arg hold (ms) how long after the lease the price stays on hold, for a retry or a late completion
+-- @reply state (started|in_flight|done|mismatch|insufficient) only started writes; mismatch: another amount or fingerprint
+-- @reply status (string) with done: the stored status
+-- @reply body (string) with done: the stored response
+-- @reply available (integer) the balance minus its holds
+-- @reply backlog (count) expired holds that still count as held. If it is not 0, balance_reap makes more available
+-- @error CONFLICT the id has a hold of another amount, which may have expired
+-- @error SETTLED the id was charged, but not by a checkout
+-- @change A new lease applies from this call on. An existing hold keeps its deadline if that is later.
+-- @complexity O(log N) with N holds and records
+-- @flags none
+-- @auxiliary
+-- @stamped
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-4 order-4 200 try-1 ab12 30000 900000
+redis.register_function{
+  function_name = 'balance_checkout',
+  description = \"Begin an attempt to deliver an order, with its price on hold. A repeat of a finished order gets the stored response.\",
+  flags = {},
+  callback = part('balance_checkout', function(KEYS, ARGV)
+if #KEYS ~= 4 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_checkout 4 account holds costs order id amount token fingerprint lease hold') end
+local id, token, print = ARGV[1], ARGV[3], ARGV[4]
+local amount, bad = parse_amount(ARGV[2], 1)
+local lease, hold, bad_time = parse_order_times(ARGV[5], ARGV[6])
+bad = bad or needs_hold_id(id) or needs_token(token) or bad_time
+if bad then return bad end
+
+local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
+local backlog = balance_backlog(b)
+local function reply(state, status, body)
+  return {state, status or '', body or '', b.balance - b.held, backlog}
+end
+if order.state and (order.print ~= print or order.amount ~= amount) then
+  return reply('mismatch')
+elseif order.state == 'done' then
+  return reply('done', order.status, order.body)
+elseif has_aborted(order, token) or order.state and order.token ~= token and order.lease > b.now then
+  return reply('in_flight')
+end
+bad = hold_error(b, amount)
+if bad then return bad end
+if not is_covered(b, amount) then
+  return reply('insufficient')
+end
+
+hold_balance(b, amount, hold, holder_of(token))
+store_order(order, hold, 'state', 'started', 'print', print, 'amount', int(amount), 'token', token, 'lease', int(b.now + lease))
+return reply('started')
+end),
+}
+
+-- @name balance_checkout_abort
+-- @purpose End an attempt that has delivered nothing. The order can be retried at once, and its hold stays only for other attempts.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @key order (hash) the order's lease and response
+-- @arg id (string) as in balance_checkout
+-- @arg token (string) as in balance_checkout
+-- @reply given_up (bool) false: the order is done, or this is a repeat
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @auxiliary
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-6 order-6 200 try-1 ab12 30000 900000
+-- @example FCALL balance_checkout_abort 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-6 order-6 try-1
+redis.register_function{
+  function_name = 'balance_checkout_abort',
+  description = \"End an attempt that has delivered nothing. The order can be retried at once, and its hold stays only for other attempts.\",
+  flags = {'allow-oom'},
+  callback = part('balance_checkout_abort', function(KEYS, ARGV)
+if #KEYS ~= 4 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_checkout_abort 4 account holds costs order id token') end
+local ABORTED_MS = 60000 -- how long the attempt is remembered, if the order has no other attempt
+local id, token = ARGV[1], ARGV[2]
+local bad = needs_hold_id(id) or needs_token(token)
+if bad then return bad end
+
+local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
+if order.state == 'done' or has_aborted(order, token) then
+  return 0
+end
+local aborted = with_note(0, holder_of(token), unpack(order.aborted, 1, math.min(#order.aborted, MAX_HOLDERS - 1)))
+local freed = cancel_balance(b, token) or 0
+if not order.state or order.token == token and freed > 0 then
+  redis.call('HDEL', order.key, 'state')
+  store_order(order, ABORTED_MS, 'aborted', aborted)
+elseif order.token == token then
+  redis.call('HSET', order.key, 'aborted', aborted, 'token', '', 'lease', 0)
+else
+  redis.call('HSET', order.key, 'aborted', aborted)
+end
+return 1
+end),
+}
+
+-- @name balance_checkout_complete
+-- @purpose Charge a delivered order and store its response, in one step. The first completion counts, also after its lease.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @key order (hash) the order's lease and response
+-- @arg id (string) as in balance_checkout
+-- @arg amount (count) as in balance_checkout
+-- @arg token (string) as in balance_checkout
+-- @arg fingerprint (string) as in balance_checkout
+-- @arg status (string) such as the HTTP status
+-- @arg body (string) the response
+-- @arg [retention=86400000] (ms) how long the response is kept, and the charge can be refunded; at least a minute
+-- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) as in balance_settle; with unknown nothing is stored
+-- @reply status (string) the order's stored status
+-- @reply body (string) the order's stored response
+-- @error CONFLICT the id was charged for another amount or fingerprint
+-- @error OVERFLOW the debt would exceed 10^15
+-- @change A finished order keeps its retention.
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @auxiliary
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-5 order-5 200 try-1 ab12 30000 900000
+-- @example FCALL balance_checkout_complete 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-5 order-5 200 try-1 ab12 201 {}
+redis.register_function{
+  function_name = 'balance_checkout_complete',
+  description = \"Charge a delivered order and store its response, in one step. The first completion counts, also after its lease.\",
+  flags = {'allow-oom'},
+  callback = part('balance_checkout_complete', function(KEYS, ARGV)
+if #KEYS ~= 4 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_checkout_complete 4 account holds costs order id amount token fingerprint status body [retention]') end
+local id, token, print, status, body = ARGV[1], ARGV[3], ARGV[4], ARGV[5], ARGV[6]
+local amount, bad = parse_amount(ARGV[2], 1)
+local retention, bad_retention = parse_retention(ARGV[7])
+bad = bad or needs_hold_id(id) or needs_token(token) or bad_retention
+if bad then return bad end
+
+local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
+if order.state == 'done' and (order.print ~= print or order.amount ~= amount) then
+  return redis.error_reply('CONFLICT the id was charged for another order')
+elseif order.state == 'done' then
+  return {settlement.repeated, order.status, order.body}
+end
+local outcome, failure = settle_balance(b, amount, retention, token)
+if failure or outcome == settlement.unknown then
+  return failure or {outcome, '', ''}
+end
+store_order(order, retention, 'state', 'done', 'print', print, 'amount', int(amount), 'token', token, 'status', status, 'body', body)
+return {outcome, status, body}
+end),
+}
+
+-- @name balance_checkout_extend
+-- @purpose Renew the lease and the hold of an attempt at an order, unless another attempt has started.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @key order (hash) the order's lease and response
+-- @arg id (string) as in balance_checkout
+-- @arg token (string) as in balance_checkout
+-- @arg lease (ms) the new lease, counted from now
+-- @arg hold (ms) as in balance_checkout
+-- @reply held (bool) false: the attempt has ended, or another has started
+-- @change As in balance_checkout.
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @idempotent
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-4 order-4 200 try-1 ab12 30000 900000
+-- @example FCALL balance_checkout_extend 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-4 order-4 try-1 30000 900000
+redis.register_function{
+  function_name = 'balance_checkout_extend',
+  description = \"Renew the lease and the hold of an attempt at an order, unless another attempt has started.\",
+  flags = {'allow-oom'},
+  callback = part('balance_checkout_extend', function(KEYS, ARGV)
+if #KEYS ~= 4 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_checkout_extend 4 account holds costs order id token lease hold') end
+local id, token = ARGV[1], ARGV[2]
+local lease, hold, bad = parse_order_times(ARGV[3], ARGV[4])
+bad = bad or needs_hold_id(id) or needs_token(token)
+if bad then return bad end
+
+local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
+if order.state ~= 'started' or order.token ~= token then
+  return 0
+end
+if b.state == 'held' then
+  hold_balance(b, b.amount, hold)
+end
+store_order(order, hold, 'lease', int(b.now + lease))
+return 1
 end),
 }
 
 -- @name balance_extend
 -- @purpose Extend a hold on a prepaid balance, unless it has ended.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @arg id (string) the hold's id
@@ -6927,16 +7571,14 @@ local b = open_balance(KEYS, id, now_ms(), SWEEP)
 if b.state ~= 'held' then
   return 0
 end
-sweep_holds(b)
-put_hold(b, b.amount, hold)
-store_balance(b)
+hold_balance(b, b.amount, hold)
 return 1
 end),
 }
 
 -- @name balance_get
 -- @purpose Read a prepaid balance.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @reply balance (integer) top-ups minus charges; negative: a debt
@@ -6959,9 +7601,42 @@ return {b.balance, b.held, b.balance - b.held, balance_backlog(b)}
 end),
 }
 
+-- @name balance_history
+-- @purpose List the latest top-ups, charges and refunds of a prepaid balance, newest first. It keeps 100.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @reply entries[].kind (top_up|charge|refund)
+-- @reply entries[].id (string) of the top-up or the charge; a refund has that of its charge
+-- @reply entries[].amount (count)
+-- @reply entries[].balance (integer) after it
+-- @reply entries[].at (integer) its time in Unix ms
+-- @complexity O(1)
+-- @flags no-writes
+-- @since 0.9.0
+-- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
+-- @example FCALL_RO balance_history 1 prepaid:{ann}
+redis.register_function{
+  function_name = 'balance_history',
+  description = \"List the latest top-ups, charges and refunds of a prepaid balance, newest first. It keeps 100.\",
+  flags = {'no-writes'},
+  callback = part('balance_history', function(KEYS, ARGV)
+if #KEYS ~= 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_history 1 account') end
+local length, fields, reply = history_length(KEYS[1]), {}, {}
+for n = length - 1, math.max(0, length - HISTORY), -1 do
+  fields[#fields + 1] = history_field(n)
+end
+for _, entry in ipairs(length > 0 and redis.call('HMGET', KEYS[1], unpack(fields)) or {}) do
+  local at, kind, amount, balance, id = string.match(entry, '^(%d+) (%S+) (%d+) (%S+) (.*)$')
+  for _, value in ipairs({kind, id, tonumber(amount), tonumber(balance), tonumber(at)}) do
+    reply[#reply + 1] = value
+  end
+end
+return reply
+end),
+}
+
 -- @name balance_reap
 -- @purpose Release up to 500 expired holds of a prepaid balance, and remove as many old records. Other writes do so for 100.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @reply left (count) expired holds and old records that remain
@@ -6986,14 +7661,82 @@ return reapable(b)
 end),
 }
 
+-- @name balance_refund
+-- @purpose Give a charge, or a part of it, back to a prepaid balance. The refunds of a charge never exceed it.
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
+-- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
+-- @key costs (hash) hold id to amount, and those records; no TTL
+-- @arg charge (string) the id of a charge, settlement or checkout
+-- @arg [amount] (count) 1 to 10^15; without it, all that is not yet refunded
+-- @arg [id] (string) with amount: the id of this part, which counts once for the charge
+-- @reply outcome (1=refunded|0=repeat|-1=unknown) repeat: it was refunded before; unknown: no such charge within its retention
+-- @reply refunded (count) the sum of the charge's refunds
+-- @reply balance (integer) top-ups minus charges, plus refunds
+-- @error CONFLICT the amount exceeds what is left of the charge, or the id was used with another amount
+-- @error OVERFLOW the balance would exceed 10^15
+-- @complexity O(log N) with N holds and records
+-- @flags allow-oom
+-- @stamped
+-- @since 0.9.0
+-- @example FCALL balance_refund 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-3 100 ticket-9
+redis.register_function{
+  function_name = 'balance_refund',
+  description = \"Give a charge, or a part of it, back to a prepaid balance. The refunds of a charge never exceed it.\",
+  flags = {'allow-oom'},
+  callback = part('balance_refund', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_refund 3 account holds costs charge [amount] [id]') end
+local charge, part, amount = ARGV[1], ARGV[2] and ARGV[3], nil
+local bad = needs_hold_id(charge)
+if not bad and ARGV[2] then
+  amount, bad = parse_amount(ARGV[2], 1)
+  bad = bad or needs_text(part, 'id')
+end
+if bad then return bad end
+
+local b = open_balance(KEYS, charge, now_ms(), SWEEP)
+if b.state ~= 'settled' then
+  return {-1, 0, b.balance}
+end
+
+-- The records of refunds have the score of the charge's, so they are forgotten with it. No hold's record has such a name.
+local function refunded(name)
+  local _, sum = parse_record(b, name, redis.call('HGET', b.costs, name))
+  return sum
+end
+local total_name, part_name = RECORD .. RECORD .. charge, part and RECORD .. RECORD .. RECORD .. #charge .. ':' .. charge .. part
+local total, earlier = refunded(total_name) or 0, part and refunded(part_name)
+amount = amount or b.amount - total
+if earlier and earlier ~= amount then
+  return amount_conflict('refunded', earlier, amount)
+elseif earlier or amount == 0 then
+  return {0, total, b.balance}
+elseif total + amount > b.amount then
+  return redis.error_reply('CONFLICT only ' .. int(b.amount - total) .. ' of the charge is left to refund')
+elseif b.balance + amount > MAX_AMOUNT then
+  return redis.error_reply('OVERFLOW the balance would exceed 1000000000000000')
+end
+
+sweep_holds(b)
+put_entry(b, total_name, b.score, 'refunded ' .. int(total + amount))
+if part then
+  put_entry(b, part_name, b.score, 'refunded ' .. int(amount))
+end
+b.balance = b.balance + amount
+add_history(b.account, b.now, 'refund', charge, amount, b.balance)
+store_balance(b)
+return {1, total + amount, b.balance}
+end),
+}
+
 -- @name balance_reserve
 -- @purpose Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @arg id (string) the hold's id; a repeat holds nothing more, and extends the hold
 -- @arg amount (count) 1 to 10^15
 -- @arg hold (ms) time until the hold expires
+-- @arg [token] (string) names this attempt, if several may share the id
 -- @reply held (bool) false: too little is available, and nothing was written
 -- @reply available (integer) the balance minus its holds
 -- @reply backlog (count) expired holds that still count as held. If it is not 0, balance_reap makes more available
@@ -7002,6 +7745,7 @@ end),
 -- @change An existing hold keeps its deadline if that is later.
 -- @complexity O(log N) with N holds and records
 -- @flags none
+-- @auxiliary
 -- @since 0.8.0
 -- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
 -- @example FCALL balance_reserve 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-1 800 60000
@@ -7010,41 +7754,34 @@ redis.register_function{
   description = \"Hold an amount of a prepaid balance, until balance_settle, balance_cancel or expiry.\",
   flags = {},
   callback = part('balance_reserve', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_reserve 3 account holds costs id amount hold') end
+if #KEYS ~= 3 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_reserve 3 account holds costs id amount hold [token]') end
 
-local id, hold = ARGV[1], whole(ARGV[3], 1, MAX_MS)
+local id, hold, token = ARGV[1], whole(ARGV[3], 1, MAX_MS), ARGV[4]
 local amount, bad = parse_amount(ARGV[2], 1)
-bad = bad or needs_hold_id(id) or needs_ms(hold, 'hold')
+bad = bad or needs_hold_id(id) or needs_ms(hold, 'hold') or needs_token(token)
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-if b.state == 'settled' then
-  return redis.error_reply('SETTLED the id has been charged ' .. int(b.amount))
-elseif b.state and b.amount ~= amount then
-  return amount_conflict('reserved', b.amount, amount)
+bad = hold_error(b, amount)
+if bad then return bad end
+
+local covered, backlog = is_covered(b, amount), balance_backlog(b)
+if covered then
+  hold_balance(b, amount, hold, holder_of(token))
 end
-local backlog = balance_backlog(b)
-if b.state ~= 'held' then
-  if b.balance - b.held < amount then
-    return {0, b.balance - b.held, backlog}
-  end
-  b.held = b.held + amount
-end
-sweep_holds(b)
-put_hold(b, amount, hold)
-store_balance(b)
-return {1, b.balance - b.held, backlog}
+return {covered and 1 or 0, b.balance - b.held, backlog}
 end),
 }
 
 -- @name balance_settle
 -- @purpose Charge the actual amount of a hold once, also if it has expired or the balance goes negative.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @key holds (zset) hold id to deadline, and records of ended holds; no TTL
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @arg id (string) the hold's id
 -- @arg amount (count) 0 to 10^15; it may exceed the hold
 -- @arg [retention=86400000] (ms) how long the settled id is known; at least a minute
+-- @arg [token] (string) names this attempt, which is then charged also if another caller has cancelled its hold
 -- @reply outcome (1=charged|2=late|0=repeat|-1=unknown) late: charged after expiry; repeat and unknown charge nothing
 -- @reply balance (integer) top-ups minus charges
 -- @error CONFLICT the id was settled with another amount
@@ -7052,6 +7789,7 @@ end),
 -- @change A settled id keeps its retention. An expired hold is known for 30 days, and a cancelled one not at all.
 -- @complexity O(log N) with N holds and records
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.8.0
 -- @example FCALL balance_settle 3 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs order-2 650
 redis.register_function{
@@ -7059,33 +7797,23 @@ redis.register_function{
   description = \"Charge the actual amount of a hold once, also if it has expired or the balance goes negative.\",
   flags = {'allow-oom'},
   callback = part('balance_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention]') end
+if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL balance_settle 3 account holds costs id amount [retention] [token]') end
 
-local id, retention = ARGV[1], whole(ARGV[3] or 86400000, 60000, MAX_MS)
+local id, token = ARGV[1], ARGV[4]
 local amount, bad = parse_amount(ARGV[2], 0)
-bad = bad or needs_hold_id(id)
-  or needs(retention, 'retention must be a whole number of milliseconds from 60000 to 315360000000')
+local retention, bad_retention = parse_retention(ARGV[3])
+bad = bad or needs_hold_id(id) or bad_retention or needs_token(token)
 if bad then return bad end
 
 local b = open_balance(KEYS, id, now_ms(), SWEEP)
-local outcome = settlement_of(b, amount)
-if outcome == settlement.conflict then
-  return amount_conflict('settled', b.amount, amount)
-elseif outcome <= 0 then
-  return {outcome, b.balance}
-elseif b.balance - amount < -MAX_AMOUNT then
-  return redis.error_reply('OVERFLOW the debt would exceed 1000000000000000')
-end
-sweep_holds(b)
-b.balance, b.held = b.balance - amount, b.held - settle_hold(b, amount, retention)
-store_balance(b)
-return {outcome, b.balance}
+local outcome, failure = settle_balance(b, amount, retention, token)
+return failure or {outcome, b.balance}
 end),
 }
 
 -- @name balance_top_up
 -- @purpose Add a payment to a prepaid balance, once for each id.
--- @key account (hash) the balance, the amount on hold and the top-ups; no TTL
+-- @key account (hash) the balance, the amount on hold, the top-ups and the history; no TTL
 -- @arg id (string) the payment's id, which is never forgotten
 -- @arg amount (count) 1 to 10^15
 -- @reply applied (bool) false: a repeat, which added nothing
@@ -7115,6 +7843,7 @@ if earlier then
 elseif balance + amount > MAX_AMOUNT then
   return redis.error_reply('OVERFLOW the balance would exceed 1000000000000000')
 end
+add_history(account, now_ms(), 'top_up', id, amount, balance + amount)
 redis.call('HSET', account, 'balance', int(balance + amount), 'topup:' .. id, int(amount))
 protect(account)
 return {1, balance + amount}
@@ -7169,12 +7898,14 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @reply cancelled (bool) false: the reservation was already settled, cancelled or expired
+-- @arg [token] (string) cancels only for this attempt: the hold stays while others share it
+-- @reply cancelled (bool) false: the reservation was already settled, cancelled or expired, or stays for other attempts
 -- @reply returned (count) tokens given back
 -- @reply remaining (count) tokens in the bucket
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rl_cancel 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 100000 1000 600
 redis.register_function{
@@ -7182,20 +7913,20 @@ redis.register_function{
   description = \"Cancel a reservation made by rl_reserve, and return its tokens to the bucket.\",
   flags = {'allow-oom'},
   callback = part('rl_cancel', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_cancel 3 bucket holds costs id capacity refill interval') end
+if #KEYS ~= 3 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_cancel 3 bucket holds costs id capacity refill interval [token]') end
 
-local id, p = ARGV[1], nil
-local bad = needs_hold_id(id)
+local id, token, p = ARGV[1], ARGV[5], nil
+local bad = needs_hold_id(id) or needs_token(token)
 if not bad then p, bad = token_bucket.parse(ARGV[2], ARGV[3], ARGV[4]) end
 if bad then return bad end
 
-local b, returned = open_budget(KEYS, id, p, now_ms()), 0
-if b.state == 'held' or b.state == 'expired' then
-  sweep_holds(b)
-  returned = end_hold(b)
+local b = open_budget(KEYS, id, p, now_ms())
+local returned = cancel_hold(b, token)
+if returned then
   store_budget(b, returned)
 end
-return {b.state == 'held' and 1 or 0, returned, math.max(0, b.tokens)}
+returned = returned or 0
+return {returned > 0 and 1 or 0, returned, math.max(0, b.tokens)}
 end),
 }
 
@@ -7214,6 +7945,7 @@ end),
 -- @change A new max applies at once, but ends no call in progress. Slots keep their leases until they are renewed.
 -- @complexity O(log N) with N calls in progress
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rl_concurrency 1 rl:{export}:calls req-1 10 30000
 redis.register_function{
@@ -7619,6 +8351,7 @@ end),
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
 -- @arg hold (ms) time until an unsettled reservation expires and is refunded
+-- @arg [token] (string) names this attempt, if several may share the id
 -- @reply limited (bool) true: denied, and nothing was written
 -- @reply limit (count) units that can be admitted at once
 -- @reply remaining (count) units
@@ -7627,6 +8360,7 @@ end),
 -- @change The bucket changes as in rl_token_bucket. An existing hold keeps its tokens, and its deadline if that is later.
 -- @complexity O(log N) with N holds
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rl_reserve 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1500 100000 1000 600 60000
 redis.register_function{
@@ -7634,10 +8368,10 @@ redis.register_function{
   description = \"Reserve an estimated number of tokens from a token bucket, until rl_settle, rl_cancel or expiry.\",
   flags = {},
   callback = part('rl_reserve', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_reserve 3 bucket holds costs id estimate capacity refill interval hold') end
+if #KEYS ~= 3 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_reserve 3 bucket holds costs id estimate capacity refill interval hold [token]') end
 
 local id, cost, hold, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), whole(ARGV[6], 1, MAX_MS), nil
-local bad = needs_hold_id(id) or needs_cost(cost) or needs_ms(hold, 'hold')
+local bad = needs_hold_id(id) or needs_cost(cost) or needs_ms(hold, 'hold') or needs_token(ARGV[7])
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
 if bad then return bad end
 
@@ -7645,7 +8379,7 @@ local b, retry = open_budget(KEYS, id, p, now_ms()), nil
 if b.state ~= 'held' and b.tokens < cost then
   retry = cost > p[1] and -1 or tokens_due(b, cost) - b.now
 elseif cost > 0 then
-  reserve_tokens(b, cost, hold)
+  reserve_tokens(b, cost, hold, holder_of(ARGV[7]))
 end
 return limit_reply(p[1], b.tokens, retry, budget_full(b) - b.now)
 end),
@@ -7682,6 +8416,7 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
+-- @arg [token] (string) names this attempt, which is then charged also if another caller has cancelled its hold
 -- @reply settled (bool) false: this call charged nothing
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
 -- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
@@ -7689,6 +8424,7 @@ end),
 -- @change As in rl_reserve. A settled id is known for 10 minutes, an expired hold for 30 days, and a cancelled one not at all.
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL rl_settle 3 rl:{org} rl:{org}:holds rl:{org}:costs call-1 1200 100000 1000 600
 redis.register_function{
@@ -7696,21 +8432,23 @@ redis.register_function{
   description = \"Charge the actual usage of a reservation once, also if it has expired or the bucket goes negative.\",
   flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
-if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
+if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval [token]') end
 
-local id, actual, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), nil
-local bad = needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000')
+local id, actual, token, p = ARGV[1], whole(ARGV[2], 0, MAX_LIMIT), ARGV[6], nil
+local bad = needs_hold_id(id) or needs(actual, 'actual must be a whole number from 0 to 1000000000') or needs_token(token)
 if not bad then p, bad = token_bucket.parse(ARGV[3], ARGV[4], ARGV[5]) end
-bad = bad or needs(math.ceil((p[1] + actual) / p[2]) * p[3] <= MAX_MS, 'the debt would take more than ten years to fill')
 if bad then return bad end
 
 local b = open_budget(KEYS, id, p, now_ms())
-local outcome = settlement_of(b, actual)
+if actual > (b.amount or 0) and math.ceil((p[1] + actual) / p[2]) * p[3] > MAX_MS then -- what was reserved can always be charged
+  return needs(false, 'the debt would take more than ten years to fill')
+end
+local outcome = settlement_of(b, actual, token)
 if outcome <= 0 then
   return {0, 0, math.max(0, b.tokens), outcome}
 end
 sweep_holds(b)
-local returned = settle_hold(b, actual, BUDGET_RETENTION) - actual
+local returned = record_hold(b, 'settled', actual, BUDGET_RETENTION) - actual
 store_budget(b, returned)
 return {1, returned, math.max(0, b.tokens), outcome}
 end),
@@ -8451,6 +9189,7 @@ end),
 -- @change ranks can replace each other. Order, ties and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL lb_create 2 lb:{chess}:all lb:{chess}:all:info desc competition
 redis.register_function{
@@ -11926,6 +12665,7 @@ end),
 -- @reply given_up (bool) false: this attempt does not hold the key
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_abort 1 idem:{order-5} try-1
 redis.register_function{
@@ -11962,6 +12702,7 @@ end),
 -- @change A new lock or keep applies to new attempts.
 -- @complexity O(1)
 -- @flags none
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_begin 1 idem:{order-5} try-1 ab12 30000
 redis.register_function{
@@ -12008,6 +12749,7 @@ end),
 -- @change A new ttl applies to answers that are kept from then on.
 -- @complexity O(1)
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL idem_complete 1 idem:{order-5} try-1 201 {} 86400000
 redis.register_function{
@@ -12633,6 +13375,7 @@ end),
 -- @reply left (integer) available units
 -- @complexity O(log N) with N holds
 -- @flags allow-oom
+-- @auxiliary
 -- @since 0.1.0
 -- @example FCALL stock_cancel 3 stock:{sku1} stock:{sku1}:holds stock:{sku1}:qty cart-1
 redis.register_function{

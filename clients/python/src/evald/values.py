@@ -89,9 +89,29 @@ class TopUp(NamedTuple):
     balance: int
 
 
+class Refund(NamedTuple):
+    applied: bool
+    """False: a repeat, which added nothing."""
+    refunded: int
+    """The sum of the charge's refunds."""
+    balance: int
+
+
+class BalanceEntry(NamedTuple):
+    """One change of a balance."""
+
+    kind: Literal["top_up", "charge", "refund"]
+    id: str
+    """Of the top-up or the charge. A refund has that of its charge."""
+    amount: int
+    balance: int
+    """After it."""
+    at: datetime
+
+
 class BalanceState(NamedTuple):
     balance: int
-    """Top-ups minus charges; negative: a debt."""
+    """Top-ups and refunds minus charges; negative: a debt."""
     held: int
     available: int
     """`balance` minus `held`."""

@@ -34,11 +34,11 @@ class Budget(Account):
             interval=ms(rule.interval),
         )
 
-    async def cancel(self, id: str) -> bool:
-        return (await self._functions.rl_cancel(**self._bucket, id=id)).cancelled
+    async def _cancel(self, id: str, token: str | None) -> bool:
+        return (await self._functions.rl_cancel(**self._bucket, id=id, token=token)).cancelled
 
-    async def _reserve(self, id: str, amount: int, ttl: int) -> int:
-        r = await self._functions.rl_reserve(**self._bucket, id=id, estimate=amount, hold=ttl)
+    async def _reserve(self, id: str, amount: int, ttl: int, token: str | None) -> int:
+        r = await self._functions.rl_reserve(**self._bucket, id=id, estimate=amount, hold=ttl, token=token)
         if r.limited:
             raise InsufficientError(r.remaining, math.inf if r.retry_after < 0 else r.retry_after)
         return r.remaining
@@ -46,6 +46,6 @@ class Budget(Account):
     async def _extend(self, id: str, ttl: int) -> bool:
         return await self._functions.rl_extend(**self._bucket, id=id, hold=ttl)
 
-    async def _settle(self, id: str, amount: int) -> tuple[Outcome, int]:
-        r = await self._functions.rl_settle(**self._bucket, id=id, actual=amount)
+    async def _settle(self, id: str, amount: int, token: str | None) -> tuple[Outcome, int]:
+        r = await self._functions.rl_settle(**self._bucket, id=id, actual=amount, token=token)
         return r.outcome, r.remaining

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from abc import ABC, abstractmethod
 from types import TracebackType
 from typing import Literal
@@ -20,6 +21,12 @@ Outcome = Literal["charged", "late", "repeat", "unknown", "conflict"]
 
 def _settled_otherwise(id: str) -> ConflictError:
     return ConflictError(f"CONFLICT the hold {id} was settled with another amount")
+
+
+def _holdable(amount: int) -> int:
+    if amount < 1:
+        raise ValueError("the amount of a hold must be at least 1")
+    return amount
 
 
 def _settlement(id: str, outcome: Outcome, remaining: int) -> Settlement:
@@ -42,9 +49,7 @@ class Account(ABC):
 
         A repeat holds nothing more, and extends the hold.
         """
-        if amount < 1:
-            raise ValueError("the amount of a hold must be at least 1")
-        return await self._reserve(id, amount, ms(ttl))
+        return await self._reserve(id, _holdable(amount), ms(ttl), None)
 
     async def settle(self, id: str, amount: int) -> Settlement:
         """Charges the actual amount of a hold, which may exceed it.
@@ -52,35 +57,48 @@ class Account(ABC):
         Raises ConflictError if the id was settled with another amount. Raises LostError, and charges nothing, if the id
         is unknown: its hold was cancelled or expired more than 30 days ago, or its settlement is forgotten.
         """
-        return _settlement(id, *await self._settle(id, amount))
+        return _settlement(id, *await self._settle(id, amount, None))
 
-    @abstractmethod
     async def cancel(self, id: str) -> bool:
-        """Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone."""
+        """Ends a hold without a charge, and returns whether it was still held. It leaves a settlement alone.
+
+        Work that runs under the hold loses it, and is still charged if it settles.
+        """
+        return await self._cancel(id, None)
 
     def hold(self, id: str, amount: int, *, ttl: Time = 10_000) -> Holding[Hold]:
-        """As `reserve`, but the hold renews itself until it is settled or cancelled."""
+        """As `reserve`, but the hold renews itself until it is settled or cancelled.
+
+        Holds with the same id share the amount, and are charged once. One of them cannot cancel the others.
+        """
         return Holding(self._hold(id, amount, ms(ttl)))
 
     async def _hold(self, id: str, amount: int, ttl: int) -> Hold:
+        token = secrets.token_hex(16)
+
         async def acquire(_: str) -> Attempt:
-            await self.reserve(id, amount, ttl=ttl)
+            await self._reserve(id, _holdable(amount), ttl, token)
             return Attempt(True, 0, 0)
 
         async def release(_: str) -> bool:  # only ends the renewals: Hold settles or cancels
             return True
 
         lease = await Locker(id, ttl, acquire, lambda *_: self._extend(id, ttl), release).wait(None)
-        return Hold(self, id, amount, lease)
+        return Hold(self, id, token, amount, lease)
+
+    # A token names one attempt among those that share a hold.
 
     @abstractmethod
-    async def _reserve(self, id: str, amount: int, ttl: int) -> int: ...
+    async def _reserve(self, id: str, amount: int, ttl: int, token: str | None) -> int: ...
 
     @abstractmethod
     async def _extend(self, id: str, ttl: int) -> bool: ...
 
     @abstractmethod
-    async def _settle(self, id: str, amount: int) -> tuple[Outcome, int]: ...
+    async def _settle(self, id: str, amount: int, token: str | None) -> tuple[Outcome, int]: ...
+
+    @abstractmethod
+    async def _cancel(self, id: str, token: str | None) -> bool: ...
 
 
 class Hold:
@@ -90,8 +108,8 @@ class Hold:
     cancels it when it raises. Work that ends although its hold was lost is charged, and gives no error.
     """
 
-    def __init__(self, account: Account, id: str, amount: int, lease: Lock) -> None:
-        self._account, self._id, self._lease = account, id, lease
+    def __init__(self, account: Account, id: str, token: str, amount: int, lease: Lock) -> None:
+        self._account, self._id, self._token, self._lease = account, id, token, lease
         self._used = amount  # the last amount passed to settle, or else that of the hold
         self._attempted = False  # settle was called
         self._settled: Settlement | None = None
@@ -124,7 +142,8 @@ class Hold:
     async def cancel(self) -> None:
         """Ends the hold without a charge. If that fails, the hold expires.
 
-        It does nothing if the hold is lost or `settle` has been called.
+        The amount stays on hold for other attempts with the same id. It does nothing if the hold is lost or `settle`
+        has been called.
         """
         if not self._attempted and not self._cancelled:
             self._cancelled = True
@@ -165,14 +184,14 @@ class Hold:
         return True
 
     async def _give_back(self) -> None:
-        if await self._stop_renewing():  # the id of a lost hold may be another caller's by now
-            await within(RELEASE_TIMEOUT, lambda: self._account.cancel(self._id))
+        if await self._stop_renewing():  # the work of a lost hold may still settle what it has used
+            await within(RELEASE_TIMEOUT, lambda: self._account._cancel(self._id, self._token))
 
     async def _charge(self, amount: int) -> Settlement:
         replies: list[tuple[Outcome, int]] = []
 
         async def attempt() -> bool:
-            replies.append(await self._account._settle(self._id, amount))
+            replies.append(await self._account._settle(self._id, amount, self._token))
             return True
 
         await self._stop_renewing()

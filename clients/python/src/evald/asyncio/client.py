@@ -2,7 +2,6 @@ from __future__ import annotations
 
 import copy
 import math
-import re
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,7 +13,7 @@ from redis.exceptions import NoPermissionError, ResponseError
 
 from evald import functions
 from evald._log import Log, logger
-from evald.asyncio._idempotent import Request, Work
+from evald.asyncio._idempotent import KeyedRequest, Work
 from evald.asyncio._library import compare, load_library, loaded_version
 from evald.asyncio._slots import Slots
 from evald.asyncio._tasks import Flight, check, within
@@ -45,13 +44,14 @@ class Evald:
         self._prefix = functions._with_colon(prefix)
         self._waiters = Waiters(client, self._prefix, self._log)
         self._connection = Connection(client, prefix=prefix, progress=self._log.watchdog.progress)
+        self._requests = Flight()  # the work of idempotency keys and checkouts, which outlives a cancelled caller
         self.functions = Functions(self._connection)
 
     def with_call_id(self, call_id: str) -> Evald:
         """A view for one write, which then has this call id, such as an order number, instead of an automatic one.
 
         For the server's call-id-ttl, a repeat with the same id and arguments gets the first reply. Another write with
-        the id fails with CALLID, so do not make a lock or a worker from the view.
+        the id fails with CALLID, so do not make a worker from the view. Locks, holds and checkouts ignore it.
         """
         if not isinstance(call_id, str):
             raise TypeError("a call id must be a string")
@@ -94,13 +94,15 @@ class Evald:
         The first caller with a key runs `work(lease)`, which returns a status and a body. For `ttl`, every repeat gets
         those, as text. It raises TakenError while the first caller is still working, and ConflictError if the key was
         used with another `fingerprint`, a digest of the request. If `work` raises, the request may be tried again, so
-        it must raise only if it had no effect.
+        it must raise only if it had no effect. After an UnknownOutcomeError of `work`, the key stays taken until its
+        lease ends. An empty key is an error.
 
-        The lease is renewed while `work` runs. If it is lost, a coroutine is cancelled; a thread calls `lease.check()`.
-        A response is stored even then, unless another caller has started. During an outage that is retried for the time
-        of the lease, and at least 5 s. If it fails, NotStoredError has the response.
+        The lease is renewed while `work` runs. If it is lost, `lease.check()` raises. Neither that nor a cancelled
+        caller interrupts the work. Its response is stored even then, unless another caller has started. During an
+        outage that is retried for the time of the lease, and at least 5 s. If it fails, NotStoredError has the
+        response.
         """
-        return await Request(self.functions.util, key, fingerprint, ms(lease), ms(ttl)).run(work)
+        return await KeyedRequest(self.functions.util, key, fingerprint, ms(lease), ms(ttl)).run(work, self._requests)
 
     def queue(self, name: str) -> Queue:
         """A queue of jobs."""
@@ -113,9 +115,10 @@ class Evald:
     def balance(self, name: str, *, retention: Time = 24 * 3_600_000) -> Balance:
         """A prepaid balance, which is 0 until its first top-up.
 
-        A settled id is known for `retention`, at least a minute. All users of a balance should agree on it.
+        The id of a charge is known for `retention`, and so long it can be refunded. That is at least a minute, and at
+        most ten years. All users of a balance should agree on it.
         """
-        return Balance(self.functions.ratelimit, name, retention)
+        return Balance(self.functions.ratelimit, name, retention, self._requests)
 
     def board(
         self,
@@ -190,8 +193,6 @@ _CHECK_WAIT = 2  # seconds that calls wait for the first version check, which a 
 # Later checks repair a library that an older client has overwritten: FUNCTION LOAD has no compare-and-set.
 _CHECK_INTERVAL = 60
 _CHECK_RETRY = 1
-# These only prepare or end the write for which the caller's id is meant, and are safe to repeat.
-_AUXILIARY = re.compile(r"^lb_create$|_(release|release_many|resign|settle|cancel|complete|abort)$")
 _LIBRARY_OF = {name: library for library, (names, _) in functions.libraries.items() for name in names}
 
 
@@ -204,9 +205,6 @@ class Connection(functions.AsyncEvaldSender):
         self._slots = Slots(client, self._prefix)
         self._loading = Flight()  # one load at a time; the others wait for it
         self._due: dict[str, float] = {}  # of each library's next check; without an entry, calls wait for the first
-
-    def _own_id(self, function: str) -> str | None:
-        return None if self._call_id is None or _AUXILIARY.search(function) else self._call_id
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return self._slots.as_last_located("lb_top", super()._live_keys(keys))  # Board.watch has just called it
