@@ -34,8 +34,8 @@ func TestGuides(t *testing.T) {
 	if strings.ReplaceAll(string(template), "NAME", "ring") != ring || strings.Count(ring, "\n") >= 100 {
 		t.Error("the example must be that of evald new --module, in under 100 lines", err)
 	}
-	playGuide(c, []string{ring, guide[1] + blocks(t, "probabilistic.md")[0]})
-	second := regexp.MustCompile("local Ring = .*").ReplaceAllLiteralString(ring, guide[3]) +
+	playGuide(c, []string{ring, guide[1] + guide[3] + blocks(t, "probabilistic.md")[0]})
+	second := regexp.MustCompile("local Ring = .*").ReplaceAllLiteralString(ring, guide[4]) +
 		"module.command{syntax = 'SUM key', flags = {'no-writes'}, callback = function(k) return {double = Ring.open(k).sum} end}"
 	c.Want("ring", "FUNCTION LOAD REPLACE", second)
 	c.play(`COPY temps read => 1
