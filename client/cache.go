@@ -9,6 +9,7 @@ import (
 )
 
 // CacheOptions are the options of a cache. A field that is zero has the value named beside it.
+// Durations are capped at ten years.
 type CacheOptions struct {
 	Prefix   string        // of the keys: "cache"
 	TTL      time.Duration // a value is fresh for so long: 1 min
@@ -54,7 +55,8 @@ func NewCacheOf[T any](c *Client, o CacheOptions, encode func(T) (string, error)
 	if o.Lease <= 0 {
 		o.Lease = 10 * time.Second
 	}
-	o.Stale = max(0, o.Stale)
+	o.Lease, o.Stale = min(o.Lease, maxDuration), min(max(0, o.Stale), maxDuration)
+	o.Sample = min(o.Sample, 1_000_000) // the most that the server takes
 	if o.Jitter == 0 {
 		o.Jitter = 0.1
 	}
@@ -77,6 +79,7 @@ func (c *Cache[T]) WithTTL(ttl time.Duration) *Cache[T] {
 	if view.o.Negative <= 0 {
 		view.o.Negative = max(view.o.TTL/10, time.Millisecond)
 	}
+	view.o.TTL, view.o.Negative = min(view.o.TTL, maxDuration), min(view.o.Negative, maxDuration)
 	return &view
 }
 
@@ -346,6 +349,6 @@ func (c *Cache[T]) Bump(ctx context.Context, group string, tags ...string) error
 	for _, t := range tags {
 		keys = append(keys, tagged(c.o.Prefix, group, "tag", t))
 	}
-	_, err := c.require(ctx, 0, "cache_tag_bump", keys, ms(c.o.TTL+c.longestLoad()))
+	_, err := c.require(ctx, 0, "cache_tag_bump", keys, ms(min(c.o.TTL+c.longestLoad(), maxDuration)))
 	return err
 }

@@ -5,11 +5,14 @@ package client
 import (
 	"fmt"
 	"math"
+	"time"
 )
 
 const (
 	maxUnits  = 1e9
 	maxMillis = 315_360_000_000 // ten years
+
+	maxDuration = maxMillis * time.Millisecond
 )
 
 func validate(limit Limit) error {

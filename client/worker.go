@@ -28,6 +28,7 @@ const (
 )
 
 // WorkerOptions are the options of Queue.Work. A field that is not positive has the default named beside it.
+// Durations are capped at ten years.
 type WorkerOptions struct {
 	// Concurrency is how many jobs run at once: 1.
 	Concurrency int
@@ -43,7 +44,7 @@ type WorkerOptions struct {
 func (o WorkerOptions) withDefaults() WorkerOptions {
 	or := func(d, fallback time.Duration) time.Duration {
 		if d > 0 {
-			return d
+			return min(d, maxDuration)
 		}
 		return fallback
 	}
@@ -149,13 +150,13 @@ func (w *Worker) fill(ctx context.Context, running *sync.WaitGroup) (time.Durati
 	if n == 0 {
 		return w.o.CheckInterval, nil
 	}
-	// A shutdown lets this request finish: the jobs in an unread reply would each lose a try.
-	request, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(w.o.Lease, requestTimeout))
-	defer cancel()
 	start := time.Now()
-	jobs, err := w.q.lease(request, n, w.o.Lease)
+	jobs, err := w.claim(ctx, n)
 	if err != nil {
 		return 0, err
+	}
+	if time.Since(start) > w.o.Lease/2 {
+		w.confirm(ctx, jobs)
 	}
 	for _, j := range jobs {
 		reported := make(chan struct{})
@@ -175,13 +176,51 @@ func (w *Worker) fill(ctx context.Context, running *sync.WaitGroup) (time.Durati
 	if len(jobs) == n {
 		return 0, nil
 	}
-	request, cancel = context.WithTimeout(ctx, requestTimeout)
+	request, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	state, err := w.q.Inspect(request)
 	if err != nil || state.Next < 0 {
 		return w.o.CheckInterval, err
 	}
 	return min(max(state.Next, minIdle), w.o.CheckInterval), nil
+}
+
+// claim leases up to n jobs. The jobs in an unread reply would each lose a try. So a shutdown lets the request finish, and after an
+// unknown outcome the request is repeated with its call id, until the server answers or ctx ends.
+func (w *Worker) claim(ctx context.Context, n int) ([]Job, error) {
+	for named, repeats := context.WithoutCancel(ctx), false; ; {
+		request, cancel := context.WithTimeout(named, max(w.o.Lease, requestTimeout))
+		jobs, err := w.q.lease(request, n, w.o.Lease)
+		cancel()
+		if unknown, ok := errors.AsType[*UnknownOutcomeError](err); ok && unknown.CallID != "" && !repeats {
+			named, repeats = WithCallID(named, unknown.CallID), true
+		}
+		if !repeats || !w.outlasts(ctx, err) {
+			return jobs, err
+		}
+	}
+}
+
+// confirm renews leases that arrived late. It waits out an outage, because the worker's next request for jobs would end these leases
+// before their handlers have run. A lease that is lost is left for hold to report.
+func (w *Worker) confirm(ctx context.Context, jobs []Job) {
+	for _, j := range jobs {
+		for again := ctx.Err() == nil; again; {
+			request, cancel := context.WithTimeout(ctx, requestTimeout)
+			err := w.q.Extend(request, j, w.o.Lease)
+			cancel()
+			again = w.outlasts(ctx, err)
+		}
+	}
+}
+
+// outlasts reports whether a request that failed with err should be repeated. If so, it has paused.
+func (w *Worker) outlasts(ctx context.Context, err error) bool {
+	if !isOutage(err) && !isPoolFull(err) || errors.Is(err, redis.ErrClosed) || ctx.Err() != nil {
+		return false
+	}
+	w.q.c.logFailure("evald: a worker cannot lease jobs", err)
+	return ctxtime.Sleep(ctx, errorPause)
 }
 
 // jobOutcome is how a try has ended.

@@ -48,6 +48,12 @@ interface Load {
   load: () => Promise<unknown>;
 }
 
+/** Returns the ms of an option, or throws if the server would refuse them. */
+function duration(name: string, ms: number): number {
+  if (!(ms > 0 && ms <= 315_360_000_000)) throw new RangeError(`${name} must be above 0 ms, and at most ten years`);
+  return ms;
+}
+
 /**
  * Keeps the values that a loader returns. If many ask for a missing one at once, in any process, one of them loads it and
  * the others wait. A value that was loaded before an invalidation is never stored after it.
@@ -69,10 +75,13 @@ export class Cache {
     private readonly log = new Log(),
   ) {
     this.base = namespace('cache', options?.name);
-    this.ttl = options.ttl ?? 60_000;
-    this.stale = Math.ceil(options.stale ?? 0);
-    this.lease = options.lease ?? 10_000;
+    this.ttl = duration('ttl', options.ttl ?? 60_000);
+    this.stale = options.stale ? Math.ceil(duration('stale', options.stale)) : 0;
+    this.lease = Math.ceil(duration('lease', options.lease ?? 10_000));
     this.serializer = options.serializer ?? JSON;
+    if (typeof this.serializer.stringify !== 'function' || typeof this.serializer.parse !== 'function') {
+      throw new TypeError('a serializer must have the methods stringify and parse');
+    }
     this.guard = new Guard(log, `the cache ${this.base} is unavailable, so values are loaded`, options.timeout);
   }
 
@@ -245,8 +254,7 @@ export class Cache {
   }
 
   private checked(ttl: number | undefined): number {
-    if (ttl !== undefined && !(ttl > 0 && ttl <= 315_360_000_000)) throw new RangeError('ttl must be above 0 ms, and at most ten years');
-    return ttl ?? this.ttl;
+    return ttl === undefined ? this.ttl : duration('ttl', ttl);
   }
 
   private encode(value: unknown): string | null {

@@ -1,6 +1,6 @@
 import { encode, hasEscapes } from './bytes.js';
 import { DeadError, LostError } from './errors.js';
-import { Util, type Call } from './functions.js';
+import { Util, withCallId, type Call } from './functions.js';
 import type { DeadJob, Job, JobOptions, QueueState } from './job.js';
 import { tagged } from './keys.js';
 import type { Log } from './log.js';
@@ -96,6 +96,11 @@ export class Queue {
   /** Leases up to n jobs (1 to 100) for so many ms. */
   async claim(n: number, lease: number): Promise<Job[]> {
     return (await this.functions.queueLease({ ...this.keys, n, lease })).jobs.map(received);
+  }
+
+  /** Repeats a `claim` whose outcome is unknown. @internal */
+  async reclaim(n: number, lease: number, callId: string): Promise<Job[]> {
+    return (await new Util(withCallId(this.call, callId)).queueLease({ ...this.keys, n, lease })).jobs.map(received);
   }
 
   /** Renews a job's lease. Like `ack` and `nack`, it throws LostError if the job has been redelivered. */

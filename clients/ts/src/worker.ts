@@ -1,6 +1,7 @@
 /** Runs the jobs of a queue. The Go and Python workers follow the same rules. */
 import { inspect, types } from 'node:util';
-import { LostError } from './errors.js';
+import { LostError, UnknownOutcomeError } from './errors.js';
+import { isOutage } from './guard.js';
 import type { Job, QueueState } from './job.js';
 import { Lock, pause, within } from './lock.js';
 import type { Log } from './log.js';
@@ -10,6 +11,8 @@ import { ERROR_PAUSE, REQUEST_TIMEOUT, silent } from './wake.js';
 const MAX_BATCH = 100;
 /** The shortest wait in ms. It keeps a lagging replica's counts from causing a busy loop. */
 const MIN_IDLE = 5;
+/** The longest time of a timer, in ms. */
+const LONGEST_WAIT = 2 ** 31 - 1;
 const CANNOT_LEASE = 'a worker cannot lease jobs';
 /** How long `stop` waits for the server after its deadline, in ms. */
 const HAND_BACK_WAIT = 1000;
@@ -20,6 +23,7 @@ type Outcome = 'succeeded' | 'failed' | 'interrupted';
 interface JobSource {
   readonly name: string;
   claim(n: number, lease: number): Promise<Job[]>;
+  reclaim(n: number, lease: number, callId: string): Promise<Job[]>;
   inspect(): Promise<QueueState>;
   extend(job: Job, lease: number): Promise<void>;
   ack(job: Job): Promise<void>;
@@ -119,6 +123,7 @@ export class Worker {
     if (n === 0) return checkInterval;
     const started = performance.now();
     const jobs = await this.claim(n);
+    if (performance.now() - started > this.options.lease / 2) await this.confirm(jobs);
     for (const job of jobs) {
       const task: Promise<void> = this.process(job, started).finally(() => {
         this.running.delete(task);
@@ -131,9 +136,45 @@ export class Worker {
     return next < 0 ? checkInterval : Math.min(Math.max(next, MIN_IDLE), checkInterval);
   }
 
-  /** Waits for one request however long it takes: drivers send it after an outage, and the jobs in an unread reply would lose a try. */
+  /**
+   * Leases up to n jobs. The jobs in an unread reply would each lose a try. So after an unknown outcome the request is repeated with its
+   * call id, until the server answers or the worker stops.
+   */
   private async claim(n: number): Promise<Job[]> {
-    const request = this.queue.claim(n, this.options.lease);
+    const { lease } = this.options;
+    for (let callId: string | undefined; ; ) {
+      try {
+        return await this.jobsOf(callId === undefined ? this.queue.claim(n, lease) : this.queue.reclaim(n, lease, callId));
+      } catch (error) {
+        if (error instanceof UnknownOutcomeError) callId ??= error.callId;
+        if (callId === undefined || !(await this.outlasts(error))) throw error;
+      }
+    }
+  }
+
+  /**
+   * Renews leases that arrived late. It waits out an outage, because the worker's next request for jobs would end these leases before
+   * their handlers have run. A lease that is lost is left for `hold` to report.
+   */
+  private async confirm(jobs: Job[]): Promise<void> {
+    const { signal } = this.stopping;
+    for (const job of jobs) {
+      for (let again = !signal.aborted; again; ) {
+        again = await within(this.queue.extend(job, this.options.lease), LONGEST_WAIT, silent, signal)
+          .then(() => false, (error) => !(error instanceof LostError) && this.outlasts(error));
+      }
+    }
+  }
+
+  /** Whether a request that failed with the error should be repeated. If so, it has paused. */
+  private async outlasts(error: unknown): Promise<boolean> {
+    if (!isOutage(error) || this.stopping.signal.aborted) return false;
+    this.log.failure(CANNOT_LEASE, error);
+    return pause(ERROR_PAUSE, this.stopping.signal).then(() => true, () => false);
+  }
+
+  /** Waits for one request however long it takes, because drivers send it after an outage. */
+  private async jobsOf(request: Promise<Job[]>): Promise<Job[]> {
     const late = silent();
     for (;;) {
       try {

@@ -27,6 +27,13 @@ _BYTES = "\0base64:"
 """Begins an entry whose serializer returned bytes."""
 
 
+def _duration(name: str, value: Time) -> int:
+    """Returns the milliseconds of an option, or raises if the server would refuse them."""
+    if not 0 < ms(value) <= 315_360_000_000:
+        raise ValueError(f"{name} must be above 0 ms, and at most ten years")
+    return ms(value)
+
+
 class _Found(NamedTuple):
     value: Any
     text: str | None
@@ -67,8 +74,11 @@ class Cache:
     ) -> None:
         self._base = namespace("cache", name)
         self._functions = functions
-        self._ttl, self._stale, self._lease = ms(ttl), ms(stale or 0), ms(lease)
+        self._ttl, self._lease = _duration("ttl", ttl), _duration("lease", lease)
+        self._stale = _duration("stale", stale) if stale else 0
         self._serializer: Serializer = serializer or json
+        if not all(callable(getattr(self._serializer, method, None)) for method in ("dumps", "loads")):
+            raise TypeError("a serializer must have the methods dumps and loads")
         self._log, self._timeout = log or Log(), timeout
         self._guard = Guard(self._log, f"the cache {self._base} is unavailable, so values are loaded", timeout)
         self._flight = Flight()
@@ -248,9 +258,7 @@ class Cache:
         }
 
     def _checked(self, ttl: Time | None) -> int:
-        if ttl is not None and not 0 < ms(ttl) <= 315_360_000_000:
-            raise ValueError("ttl must be above 0 ms, and at most ten years")
-        return self._ttl if ttl is None else ms(ttl)
+        return self._ttl if ttl is None else _duration("ttl", ttl)
 
     def _encode(self, value: object) -> str | None:
         if value is None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from redis.exceptions import NoPermissionError
 
+from evald import functions
 from evald._keys import tagged
 from evald.asyncio._wake import Listener
 from evald.asyncio.worker import Handler, Worker
@@ -14,7 +15,6 @@ from evald.errors import DeadError, LostError
 from evald.values import DeadJob, Job, QueueState, Time, ms
 
 if TYPE_CHECKING:
-    from evald import functions
     from evald._log import Log
 
 T = TypeVar("T")
@@ -106,7 +106,12 @@ class Queue:
 
     async def claim(self, n: int, lease: Time) -> list[Job]:
         """Leases up to n jobs (1 to 100)."""
-        r = await self._functions.queue_lease(**self._keys, n=n, lease=ms(lease))
+        return await self._claim(n, lease, None)
+
+    async def _claim(self, n: int, lease: Time, call_id: str | None) -> list[Job]:
+        """With `call_id`, it repeats a claim whose outcome is unknown."""
+        util = self._functions if call_id is None else functions.AsyncUtil(self._functions._redis, call_id=call_id)
+        r = await util.queue_lease(**self._keys, n=n, lease=ms(lease))
         return [Job(j.id, j.payload, j.try_, j.lease) for j in r.jobs]
 
     async def extend(self, job: Job, lease: Time) -> None:

@@ -11,15 +11,19 @@ from functools import partial
 from typing import Literal, Protocol
 
 from evald._log import Log, logger
+from evald.asyncio._guard import is_outage
 from evald.asyncio._tasks import EXITS, Event, Flight, check_handler, handle, happens, pause, within
 from evald.asyncio._tasks import Job as Task
 from evald.asyncio._wake import ERROR_PAUSE, REQUEST_TIMEOUT, Listener
 from evald.asyncio.lock import Lock
 from evald.errors import LostError
+from evald.functions import UnknownOutcomeError
 from evald.values import Job, QueueState, Time, ms
 
 MAX_BATCH = 100
 """The most that queue_lease takes."""
+MAX_DURATION = 315_360_000_000
+"""Ten years in milliseconds, the longest lease or delay that the server takes."""
 MIN_IDLE = 5
 """The shortest wait in milliseconds. It keeps a lagging replica's counts from causing a busy loop."""
 HAND_BACK_WAIT = 1000
@@ -36,7 +40,7 @@ class JobSource(Protocol):
 
     name: str
 
-    async def claim(self, n: int, lease: Time) -> list[Job]: ...
+    async def _claim(self, n: int, lease: Time, call_id: str | None) -> list[Job]: ...
     async def inspect(self) -> QueueState: ...
     async def extend(self, job: Job, lease: Time) -> None: ...
     async def ack(self, job: Job) -> None: ...
@@ -63,8 +67,9 @@ class Worker:
         if not isinstance(concurrency, int) or min(concurrency, lease, backoff, max_backoff, check_interval) < 1:
             raise ValueError("concurrency must be a whole number, and it and all durations must be at least 1")
         self._queue, self._handler, self._log, self._concurrency = queue, handler, log, concurrency
-        self._lease, self._backoff, self._max_backoff = lease, backoff, max_backoff
-        self._check_interval = check_interval
+        self._lease, self._backoff, self._max_backoff, self._check_interval = (
+            min(duration, MAX_DURATION) for duration in (lease, backoff, max_backoff, check_interval)
+        )
         self._woken = Event()  # a job has ended, or there may be a new one
         self._stopping, self._done = Event(), Event()
         self._abandoned = False  # the deadline of stop has passed
@@ -140,8 +145,9 @@ class Worker:
         if n == 0 or self._stopping.is_set():
             return self._check_interval
         started = time.monotonic()
-        # A shutdown lets this request finish: the jobs in an unread reply would each lose a try.
-        jobs = await within(max(self._lease / 1000, REQUEST_TIMEOUT), lambda: self._queue.claim(n, self._lease))
+        jobs = await self._claim(n)
+        if time.monotonic() - started > self._lease / 2000:
+            await self._confirm(jobs)
         for job in jobs:
             self._unreported[job.lease] = Event()
             self._undecided[job.lease] = job
@@ -150,6 +156,43 @@ class Worker:
             return 0
         state = await within(REQUEST_TIMEOUT, self._queue.inspect)
         return self._check_interval if state.next < 0 else min(max(state.next, MIN_IDLE), self._check_interval)
+
+    async def _claim(self, n: int) -> list[Job]:
+        """Leases up to n jobs.
+
+        The jobs in an unread reply would each lose a try. So a shutdown lets the request finish, and after an unknown
+        outcome the request is repeated with its call id, until the server answers or the worker stops.
+        """
+        timeout, call_id = max(self._lease / 1000, REQUEST_TIMEOUT), None
+        while True:
+            try:
+                return await within(timeout, partial(self._queue._claim, n, self._lease, call_id))
+            except Exception as error:
+                if isinstance(error, UnknownOutcomeError):
+                    call_id = call_id or error.call_id
+                if call_id is None or not await self._outlasts(error):
+                    raise
+
+    async def _confirm(self, jobs: list[Job]) -> None:
+        """Renews leases that arrived late. A lease that is lost is left for _hold to report.
+
+        It waits out an outage, because the next request for jobs would end these leases before their handlers have run.
+        """
+        for job in jobs:
+            while not self._stopping.is_set():
+                try:
+                    await within(REQUEST_TIMEOUT, partial(self._queue.extend, job, self._lease))
+                    break
+                except Exception as error:
+                    if not await self._outlasts(error):
+                        break
+
+    async def _outlasts(self, error: Exception) -> bool:
+        """Whether a request that failed with the error should be repeated. If so, it has paused."""
+        if not is_outage(error) or self._stopping.is_set():
+            return False
+        self._log.failure("a worker cannot lease jobs", error)
+        return not await happens(self._stopping, ERROR_PAUSE)
 
     async def _process(self, job: Job, started: float) -> None:
         """Runs a job whose lease was requested at `started`, and reports the result."""
