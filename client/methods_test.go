@@ -79,7 +79,7 @@ func TestEveryMethod(t *testing.T) {
 		for i, object := range kinds(c) {
 			for m := range reflect.TypeOf(object).NumMethod() {
 				method := reflect.TypeOf(object).Method(m)
-				if method.Name == "Call" { // takes the name of any function
+				if method.Name == "Call" || method.Name == "Command" { // they take the name of any function or command
 					continue
 				}
 				t.Run(reflect.TypeOf(object).Elem().Name()+"."+method.Name, func(t *testing.T) {

@@ -23,5 +23,6 @@ func SafecallSource() string {
 		_, declarations, _ := strings.Cut(source, "\n)\n")
 		all += declarations
 	}
-	return strings.NewReplacer("Sender", "sender", "SentWrite", "sentWrite", "LiveReplies", "liveReplies").Replace(all)
+	return strings.NewReplacer("Sender", "sender", "SentWrite", "sentWrite", "LiveReplies", "liveReplies",
+		"CommandWords", "commandWords").Replace(all)
 }

@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/testwait"
 )
 
 var everyScenario = flag.Bool("every-scenario", false, "play all scenarios and a failover over each kind of connection")
@@ -61,6 +63,9 @@ func TestConnections(t *testing.T) {
 							p.step(`app.firstUpdate => []`)
 						}
 					})
+					t.Run("stall", func(t *testing.T) {
+						stall(t, c.Nodes[0], over(run, kind, addr), addr, kind == "plain" || kind == "cluster")
+					})
 					if *everyScenario {
 						t.Run("failover", func(t *testing.T) { failOver(t, bin, name, kind) })
 					}
@@ -84,6 +89,33 @@ func startCurrent(t *testing.T, name, addr string) runner {
 		}
 		return result
 	}
+}
+
+// stall stops the server for longer than two of the drivers' timeouts: during a write, and if asked during a worker's lease.
+func stall(t *testing.T, node *proctest.Process, run runner, addr string, worker bool) {
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
+	t.Cleanup(func() { rdb.Close() })
+	p := &play{t: t, rdb: rdb, runners: []runner{run}, kinds: map[string]string{}, results: map[string]any{}}
+	stalled := func(steps string) {
+		node.Signal(syscall.SIGSTOP)
+		resume := time.AfterFunc(testwait.Workload(1600*time.Millisecond), func() { node.Signal(syscall.SIGCONT) })
+		defer func() { resume.Stop(); node.Signal(syscall.SIGCONT) }()
+		p.steps(steps)
+	}
+	p.steps(`redis FLUSHALL
+app = connect {"prefix": "stall"}
+app.command {"words": ["INCRBY", "n", "10"]} => 10
+app.sequence => {"first": 1}`)
+	stalled(`app.sequence => {"first": 2}`)
+	p.step(`redis GET stall:seq:{n} => "2"`)
+	if !worker {
+		return
+	}
+	p.steps(`q = app.queue {"name": "w"}
+q.add {"id": "a", "delay": 300}
+w = app.worker {"name": "w", "lease": 3600000}
+eventually redis INFO clients => "~blocked_clients:[1-9]"`)
+	stalled(`eventually redis LRANGE ran 0 -1 => ["a:1"]`)
 }
 
 func failOver(t *testing.T, bin, name, kind string) {

@@ -18,6 +18,7 @@ func callIDOperations() map[string]operation {
 		Name   string
 		CallID *string
 		Times  int
+		Words  []string
 	}
 	named := func(ctx context.Context, w write) context.Context {
 		if w.CallID == nil {
@@ -42,6 +43,9 @@ func callIDOperations() map[string]operation {
 		"connect.charge": op(func(ctx context.Context, a *app, w write) (any, error) {
 			work := func(context.Context, *client.Hold) error { return nil }
 			return nil, client.NewBalance(a.Client, "ann", client.BalanceOptions{}).Do(named(ctx, w), "work", 30, 0, work)
+		}),
+		"connect.command": op(func(ctx context.Context, a *app, w write) (any, error) {
+			return a.Command(named(ctx, w), w.Words[0], w.Words[1], anys(w.Words[2:])...)
 		}),
 		"connect.spend": op(func(ctx context.Context, a *app, w write) (any, error) {
 			r, err := a.Call(named(ctx, w), "counter_bounded", []string{"stock"}, -8, 0, 1000, 60_000, 0)
@@ -70,7 +74,7 @@ func faultyServer(t *testing.T, rdb *redis.Client) string {
 		case strings.EqualFold(name, "FUNCTION") && rdb.Exists(ctx, "no-loading").Val() == 1:
 			rdb.Del(ctx, "no-loading")
 			return []byte("-ERR test\r\n")
-		case !strings.Contains(name, "."):
+		case !strings.ContainsAny(name, ".@"): // other than a module's command, or one with an id
 			return send()
 		}
 		rdb.RPush(ctx, "sent", name)

@@ -11,6 +11,8 @@ export type Call = ((
 ) => Promise<unknown>) & {
   /** Yields the reply of a read-only function, and again whenever it changes. */
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
+  /** Sends a write command whose first argument is a key. */
+  command?(name: string, key: string, args: string[], callId?: string): Promise<unknown>;
 };
 
 /** The writes that need no call id. */
@@ -247,8 +249,9 @@ async function sendToPrimary(sentinel: any, words: string[], options: object, t:
 /** Sends a command over any kind of client. Over a cluster it must be a call of a function, or a write. @internal */
 export function send(client: any, words: string[], exact = false, write?: { d: delivery; t: transmission }): Promise<unknown> {
   if ('call' in client) {
-    if (exact && client.options?.enableAutoPipelining) { // there, callBuffer of ioredis 5 drops the command's name
-      return client[`${words[0]!.toLowerCase()}Buffer`]?.(...words.slice(1)) ?? client.call(...words);
+    if (client.options?.enableAutoPipelining) { // there, callBuffer of ioredis 5 drops the command's name
+      const name = words[0]!.toLowerCase(), rest = words.slice(1);
+      return (exact && client[`${name}Buffer`]?.(...rest)) || client.call(name, ...rest);
     }
     return client[exact && client.callBuffer ? 'callBuffer' : 'call'](...words);
   }
@@ -346,6 +349,7 @@ export function withCallId(call: Call, id: string): Call {
   if (typeof id !== 'string') throw new TypeError('a call id must be a string');
   const named: Call = (name, keys, args, reads, exact) => call(name, keys, args, reads, exact, id);
   if (call.watch) named.watch = call.watch;
+  if (call.command) named.command = (name, key, args) => call.command!(name, key, args, id);
   return named;
 }
 
@@ -364,8 +368,23 @@ export function over(
   return callsOver(client, prefix);
 }
 
+/** Refuses a driver whose option keyPrefix would not apply to calls, because applications with different prefixes would share keys. */
+function checkKeyPrefix(client: any): void {
+  const prefix = client._keyPrefix ?? client.options?.keyPrefix;
+  if (!prefix?.length) return;
+  if ('call' in client) {
+    if (!client.sendCommand || client.options.enableAutoPipelining) return;
+    // Before version 5.9, ioredis finds no keys if the name is in capitals. This command is only built, and not sent.
+    const sendCommand = (command: unknown) => command;
+    if (Object.assign(Object.create(client), { sendCommand }).call('FCALL', 'f', '1', 'k').args?.[2] !== 'k') return;
+  }
+  throw new TypeError(`this driver does not apply its keyPrefix ${JSON.stringify(String(prefix))} to calls of functions. Pass a client ` +
+    'without keyPrefix, which sees the same data. To separate applications, use the option prefix');
+}
+
 /** As `over`. `load` loads a function that the server lacks, and returns false if it cannot. @internal */
 export function callsOver(client: any, prefix: string, load?: (name: string) => Promise<boolean>): Call {
+  checkKeyPrefix(client);
   const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
   const prefixed = (keys: string[]) => keys.map((key) => start + key);
   const idle: session[] = [];
@@ -438,6 +457,13 @@ export function callsOver(client: any, prefix: string, load?: (name: string) => 
     while (trial) await trial;
     if (!reads) return write(['FCALL', ...rest], exact, auxiliary.includes(name) ? undefined : ownId, sheddable);
     return deliver(client, undefined, loading(name, () => send(client, ['FCALL_RO', ...rest], exact)));
+  };
+  call.command = async (name, key, args, ownId) => {
+    if (!/^[^\s@]+$/.test(name) || /^(FCALL|EVAL|EVALSHA)(_RO)?$/i.test(name)) {
+      throw new TypeError(`${JSON.stringify(name)} is not the name of a command whose first argument is a key`);
+    }
+    while (trial) await trial;
+    return write([name, start + key, ...args], false, ownId);
   };
   call.watch = (name, keys, args, options) => follow(client, name, prefixed(keys), args, options);
   return call;
@@ -934,6 +960,15 @@ class Reader {
 /** The functions of the library lock. */
 export class Lock {
   constructor(private readonly call: Call) {}
+
+  /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
 
   /**
    * Arrive at a barrier for n participants. The first arrival creates it, and the last notifies the waiters.
@@ -1799,6 +1834,15 @@ export class Lock {
 /** The functions of the library ratelimit. */
 export class Ratelimit {
   constructor(private readonly call: Call) {}
+
+  /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
 
   /**
    * Cancel a hold on a prepaid balance, and charge nothing.
@@ -2883,6 +2927,15 @@ export class Leaderboard {
   constructor(private readonly call: Call) {}
 
   /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
+
+  /**
    * Read a member's row and the rows ranked just above and below it.
    * Error NOBOARD: the board was not made by lb_create.
    */
@@ -3482,6 +3535,15 @@ export class Session {
   constructor(private readonly call: Call) {}
 
   /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
+
+  /**
    * Count a user's active sessions, and remove expired ones from the index.
    * @returns sessions
    */
@@ -3914,6 +3976,15 @@ export class Session {
 /** The functions of the library cache. */
 export class Cache {
   constructor(private readonly call: Call) {}
+
+  /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
 
   /**
    * Release a lease without storing a value, so that another caller can retry a failed load at once.
@@ -4394,6 +4465,15 @@ export class Cache {
 /** The functions of the library util. */
 export class Util {
   constructor(private readonly call: Call) {}
+
+  /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. Only that key gets the
+   * prefix. The reply is the driver's.
+   */
+  async command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    if (!this.call.command) throw new TypeError('these calls cannot send commands: make them with over or overHttp');
+    return this.call.command(name, text(key), args.map((arg) => text(arg)));
+  }
 
   /**
    * Add ids to a sliding Bloom filter, and report which are new. It uses constant memory, and may report a new id as seen.

@@ -67,6 +67,7 @@ export class Evald {
       return Array.isArray(located) ? send(name, located, ...rest) : located.then((keys) => send(name, keys, ...rest));
     };
     call.watch = (name, keys, args, options) => send.watch!(name, slots.asLastLocated(name, keys), args, options);
+    call.command = (name, key, ...rest) => send.command!(name, start + key, ...rest);
     this.call = call;
     this.functions = typedCalls(call);
   }
@@ -79,6 +80,14 @@ export class Evald {
   withCallId(id: string): Evald {
     const call = functions.withCallId(this.call, id);
     return Object.assign(Object.create(this) as Evald, { call, functions: typedCalls(call) });
+  }
+
+  /**
+   * Sends a write command whose first argument is a key, such as a module's, so that it applies at most once. It has a call id and is
+   * retried like a function. Only that key gets the prefix. The reply is the driver's.
+   */
+  command(name: string, key: string, ...args: (string | number | bigint)[]): Promise<unknown> {
+    return this.functions.util.command(name, key, ...args);
   }
 
   /**

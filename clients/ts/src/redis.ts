@@ -141,5 +141,6 @@ export function connect(client: RedisClient, progress: () => void, warn: (messag
     return reply;
   };
   call.watch = send.watch!;
+  call.command = send.command!;
   return call;
 }

@@ -270,6 +270,19 @@ func (w *sentWrite) request(ctx context.Context, rdb redis.UniversalClient, word
 	return cmd.Val(), nil
 }
 
+// commandWords returns the words of a command for Send, or an error if name is not that of a command with a key.
+func commandWords(name, key string, args []any) ([]any, error) {
+	if !commandName.MatchString(name) || scriptCommand.MatchString(name) {
+		return nil, fmt.Errorf("%q is not the name of a command whose first argument is a key", name)
+	}
+	return append([]any{name, key}, args...), nil
+}
+
+var (
+	commandName   = regexp.MustCompile(`^[^\s@]+$`)
+	scriptCommand = regexp.MustCompile(`(?i)^(FCALL|EVAL|EVALSHA)(_RO)?$`)
+)
+
 func isScriptCall(words []any) bool {
 	return words[0] == "FCALL" || words[0] == "EVALSHA" || words[0] == "EVAL"
 }
@@ -307,6 +320,14 @@ func (w *watchedWord) MarshalBinary() ([]byte, error) {
 type onceCmd struct{ *redis.Cmd }
 
 func (onceCmd) NoRetry() bool { return true }
+
+// Name leaves out the call id, because a cluster client looks the name up, and hooks label their metrics with it.
+func (c onceCmd) Name() string {
+	name, _, _ := strings.Cut(c.Cmd.Name(), "@")
+	return name
+}
+
+func (c onceCmd) FullName() string { return c.Name() }
 
 func maxRetries(rdb redis.UniversalClient) int {
 	switch rdb := rdb.(type) {
@@ -857,6 +878,18 @@ func (f Tickets) WithPrefix(prefix string) Tickets {
 		f.prefix += ":"
 	}
 	return f
+}
+
+// Command sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+// Only that key gets the prefix. The results are those of redis.Cmd.
+func (f Tickets) Command(ctx context.Context, name, key string, args ...any) (any, error) {
+	words, err := commandWords(name, f.prefix+key, args)
+	if err != nil {
+		return nil, err
+	}
+	write := f.sender.Begin(ctx, false)
+	defer write.End()
+	return write.Deliver(ctx, f.rdb, func() (any, error) { return write.Send(ctx, f.rdb, words) })
 }
 
 // TicketsOpenArgs are the keys and arguments of TicketsOpen.

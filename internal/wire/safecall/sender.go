@@ -260,6 +260,19 @@ func (w *SentWrite) request(ctx context.Context, rdb redis.UniversalClient, word
 	return cmd.Val(), nil
 }
 
+// CommandWords returns the words of a command for Send, or an error if name is not that of a command with a key.
+func CommandWords(name, key string, args []any) ([]any, error) {
+	if !commandName.MatchString(name) || scriptCommand.MatchString(name) {
+		return nil, fmt.Errorf("%q is not the name of a command whose first argument is a key", name)
+	}
+	return append([]any{name, key}, args...), nil
+}
+
+var (
+	commandName   = regexp.MustCompile(`^[^\s@]+$`)
+	scriptCommand = regexp.MustCompile(`(?i)^(FCALL|EVAL|EVALSHA)(_RO)?$`)
+)
+
 func isScriptCall(words []any) bool {
 	return words[0] == "FCALL" || words[0] == "EVALSHA" || words[0] == "EVAL"
 }
@@ -297,6 +310,14 @@ func (w *watchedWord) MarshalBinary() ([]byte, error) {
 type onceCmd struct{ *redis.Cmd }
 
 func (onceCmd) NoRetry() bool { return true }
+
+// Name leaves out the call id, because a cluster client looks the name up, and hooks label their metrics with it.
+func (c onceCmd) Name() string {
+	name, _, _ := strings.Cut(c.Cmd.Name(), "@")
+	return name
+}
+
+func (c onceCmd) FullName() string { return c.Name() }
 
 func maxRetries(rdb redis.UniversalClient) int {
 	switch rdb := rdb.(type) {

@@ -11,6 +11,7 @@ export default {
       return { unknown: error.message.includes(error.callId), callId: error.callId };
     }
   },
+  'connect.command': (evald, { callId, words }) => named(evald, callId).command(...words),
   'connect.spend': async (evald, { callId }) =>
     (await named(evald, callId).functions.util
       .counterBounded({ counter: 'stock', by: -8, min: 0, max: 1000, ttl: 60_000, saturate: false })).added !== 0,

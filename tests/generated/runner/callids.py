@@ -35,4 +35,14 @@ async def spend(app: Any, callId: str | None = None) -> bool:
     return reply.added != 0
 
 
-OPERATIONS = {"connect.spend": spend, "connect.charge": charge, "connect.sequence": sequence, "connect.score": score}
+async def command(app: Any, words: list[str], callId: str | None = None) -> Any:
+    return await done(named(app, callId).command(*words))
+
+
+OPERATIONS = {
+    "connect.charge": charge,
+    "connect.command": command,
+    "connect.score": score,
+    "connect.sequence": sequence,
+    "connect.spend": spend,
+}

@@ -123,6 +123,13 @@ def _is(kind: re.Pattern[str], error: Exception) -> bool:
     return bool(kind.match(f"{type(error).__name__}: {error}"))
 
 
+def _check_driver() -> None:
+    """In these versions, an interrupted command can leave its reply on the connection, where the next caller reads it (CVE-2023-28858,
+    CVE-2023-28859). 4.4.4 and 4.5.4 mend that only for a cancelled task."""
+    if (4, 4) <= _REDIS_PY < (4, 5, 5):
+        raise RuntimeError(f"redis-py {_redis_version} can give one caller's reply to another: install 4.5.5 or later")
+
+
 def _with_colon(prefix: str) -> str:
     prefix = _text(prefix or "").decode()
     return prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
@@ -270,6 +277,7 @@ class EvaldSender:
     """Sends calls. Writes carry call ids if the server takes them."""
 
     def __init__(self, client: Any, *, prefix: str = "") -> None:
+        _check_driver()
         self._client = client
         self._prefix = _with_colon(prefix)
         # Until these times, functions and other commands are sent without ids, because the server has rejected one.
@@ -302,6 +310,11 @@ class EvaldSender:
         if words[1] in _IDEMPOTENT:
             return self._deliver(_Write(words, None, False))
         return self._write(words, None if words[1] in _AUXILIARY else self._call_id)
+
+    def _command(self, name: str, key: Any, args: tuple[Any, ...]) -> Any:
+        if not re.fullmatch(r"[^\s@]+", name) or re.fullmatch(r"(?i)(FCALL|EVAL|EVALSHA)(_RO)?", name):
+            raise ValueError(f"{name!r} is not the name of a command whose first argument is a key")
+        return self._write((name, self._prefix.encode() + _text(key), *(_text(arg) for arg in args)), self._call_id)
 
     def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
@@ -423,6 +436,7 @@ class AsyncEvaldSender:
     """Sends calls. Writes carry call ids if the server takes them."""
 
     def __init__(self, client: Any, *, prefix: str = "") -> None:
+        _check_driver()
         self._client = client
         self._prefix = _with_colon(prefix)
         # Until these times, functions and other commands are sent without ids, because the server has rejected one.
@@ -455,6 +469,11 @@ class AsyncEvaldSender:
         if words[1] in _IDEMPOTENT:
             return await self._deliver(_Write(words, None, False))
         return await self._write(words, None if words[1] in _AUXILIARY else self._call_id)
+
+    async def _command(self, name: str, key: Any, args: tuple[Any, ...]) -> Any:
+        if not re.fullmatch(r"[^\s@]+", name) or re.fullmatch(r"(?i)(FCALL|EVAL|EVALSHA)(_RO)?", name):
+            raise ValueError(f"{name!r} is not the name of a command whose first argument is a key")
+        return await self._write((name, self._prefix.encode() + _text(key), *(_text(arg) for arg in args)), self._call_id)
 
     async def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
@@ -1376,6 +1395,13 @@ class Lock:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1547,6 +1573,9 @@ class AsyncLock:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2104,6 +2133,13 @@ class Ratelimit:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -2293,6 +2329,9 @@ class AsyncRatelimit:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2643,6 +2682,13 @@ class Leaderboard:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -2822,6 +2868,9 @@ class AsyncLeaderboard:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3118,6 +3167,13 @@ class Session:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -3213,6 +3269,9 @@ class AsyncSession:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3483,6 +3542,13 @@ class Cache:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -3592,6 +3658,9 @@ class AsyncCache:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3994,6 +4063,13 @@ class Util:
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = EvaldSender._over(redis, prefix, call_id)
 
+    def command(self, name: Any, key: Any, *args: Any) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        Only that key gets the prefix. The reply is redis-py's.
+        """
+        return self._redis._command(name, key, args)
+
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
             return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -4177,6 +4253,9 @@ class AsyncUtil:
 
     def __init__(self, redis: Any, *, prefix: str = "", call_id: str | None = None) -> None:
         self._redis = AsyncEvaldSender._over(redis, prefix, call_id)
+
+    async def command(self, name: Any, key: Any, *args: Any) -> Any:
+        return await self._redis._command(name, key, args)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:

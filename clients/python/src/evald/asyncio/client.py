@@ -59,6 +59,13 @@ class Evald:
         view.functions = Functions(self._connection, call_id)
         return view
 
+    async def command(self, name: str, key: str | bytes, *args: str | bytes | float) -> Any:
+        """Sends a write command whose first argument is a key, such as a module's, so that it applies at most once.
+
+        It has a call id and is retried like a function. Only that key gets the prefix. The reply is redis-py's.
+        """
+        return await self.functions.util.command(name, key, *args)
+
     async def load(self) -> None:
         """Loads the functions, except where a newer version is loaded. Calls load what is missing or older.
 
