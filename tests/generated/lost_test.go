@@ -124,9 +124,6 @@ func TestLostReply(t *testing.T) {
 			if server == "off" && !strings.HasSuffix(name, "generated") {
 				continue // the packages add nothing to this case
 			}
-			if server != "evald" && name == "ts autopipelining" {
-				continue // without ids, ioredis then resends by itself
-			}
 			t.Run(server+" "+name, func(t *testing.T) {
 				p := &firstCalls{t: t, server: rdb, functions: functions, digests: map[string][]any{}}
 				call(t, calls, tcpproxy.Start(t, addr, tcpproxy.Options{Exchange: p.exchange}).Addr)
