@@ -11,7 +11,8 @@ import (
 
 // CheckoutOptions are the options of [Balance.Checkout]. A field that is zero has the value named beside it.
 type CheckoutOptions struct {
-	// Fingerprint says what is ordered. A repeat of the id with another fingerprint is a conflict.
+	// Fingerprint says what is ordered. A repeat of the id with another fingerprint is a conflict, and one with the same keeps the
+	// first price. Without a fingerprint, another price is a conflict.
 	Fingerprint string
 	// Lease is how long repeats get ErrTaken after this process has died: 30 s.
 	Lease time.Duration
@@ -23,7 +24,7 @@ type CheckoutOptions struct {
 // response in one step. For the balance's retention, every repeat gets that response.
 //
 // Before deliver runs, it returns an *InsufficientError, ErrTaken while another attempt is delivering, or ErrConflict if the id was used
-// with another price or fingerprint. If deliver fails, nothing is charged, so it must fail only if it had no effect. If it cannot tell, it
+// with another fingerprint. If deliver fails, nothing is charged, so it must fail only if it had no effect. If it cannot tell, it
 // returns an ErrUnknownOutcome, and the price stays on hold for a retry.
 //
 // deliver's context has the values of ctx, but never ends: a delivery that was interrupted could not be charged. deliver runs again if an

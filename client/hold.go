@@ -4,8 +4,13 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 )
+
+// settleTimeout is how long a settlement is repeated. It is longer than for a release, because no expiry makes up for a missed one.
+const settleTimeout = 30 * time.Second
 
 // Hold is an amount of an [Account] that is set aside for running work. It renews itself like a [Lock], and is safe for use by
 // many goroutines.
@@ -25,8 +30,8 @@ type Hold struct {
 // spend its amount. Stop, and settle what was used.
 func (h *Hold) Context() context.Context { return h.lease.ctx }
 
-// Settle charges the actual amount once, also if the hold was lost. It works when ctx has ended, retries for 5 s during an
-// outage, and can be repeated after an error. Its errors are those of [Account.Settle].
+// Settle charges the actual amount once, also if the hold was lost. It works when ctx has ended. During an outage it retries for
+// 30 s, and then returns an ErrUnknownOutcome: repeat it. Its other errors are those of [Account.Settle].
 func (h *Hold) Settle(ctx context.Context, amount int64) (Settlement, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -42,7 +47,7 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 	}
 	h.lease.end(context.Canceled)
 	h.used, h.attempted = amount, true
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
 	defer cancel()
 	_, _, err = untilAnswered(ctx, func(ctx context.Context) (_ bool, err error) {
 		s, err = h.account.settle(ctx, h.id, h.lease.token, amount)
@@ -50,6 +55,8 @@ func (h *Hold) settle(ctx context.Context, amount int64) (s Settlement, err erro
 	})
 	if err == nil {
 		h.settled = &s
+	} else if isOutage(err) && !errors.Is(err, ErrUnknownOutcome) { // an earlier attempt may have charged
+		err = &UnknownOutcomeError{Err: err}
 	}
 	return s, err
 }

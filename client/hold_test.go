@@ -58,8 +58,8 @@ func TestSettleAfterAnUnconfirmedAttempt(t *testing.T) {
 					t.Fatal(err)
 				}
 				open := client.replies.shut(t)
-				if _, err := h.Settle(t.Context(), 300); err == nil {
-					t.Fatal("Settle succeeded without a reply")
+				if _, err := h.Settle(t.Context(), 300); !errors.Is(err, ErrUnknownOutcome) {
+					t.Fatalf("Settle without a reply: %v, want an unknown outcome", err)
 				}
 				open()
 				time.Sleep(testwait.Virtual(c.pause))

@@ -6,12 +6,12 @@
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @key order (hash) the order's lease and response
 -- @arg id (string) the order's id, which is also that of its hold and its charge
--- @arg amount (count) the price: 1 to 10^15
+-- @arg amount (count) the price: 1 to 10^15. A repeat with a fingerprint keeps the first price
 -- @arg token (string) a random token that names this attempt
 -- @arg fingerprint (string) what is ordered, or a digest of that; it detects reuse of the id
 -- @arg lease (ms) time after which another attempt may start; balance_checkout_extend renews it
 -- @arg hold (ms) how long after the lease the price stays on hold, for a retry or a late completion
--- @reply state (started|in_flight|done|mismatch|insufficient) only started writes; mismatch: another amount or fingerprint
+-- @reply state (started|in_flight|done|mismatch|insufficient) only started writes; mismatch: the id is another order's
 -- @reply status (string) with done: the stored status
 -- @reply body (string) with done: the stored response
 -- @reply available (integer) the balance minus its holds
@@ -38,7 +38,8 @@ local backlog = balance_backlog(b)
 local function reply(state, status, body)
   return {state, status or '', body or '', b.balance - b.held, backlog}
 end
-if order.state and (order.print ~= print or order.amount ~= amount) then
+amount = price_of(order, print, amount)
+if not amount then
   return reply('mismatch')
 elseif order.state == 'done' then
   return reply('done', order.status, order.body)
@@ -52,5 +53,6 @@ if not is_covered(b, amount) then
 end
 
 hold_balance(b, amount, hold, holder_of(token))
-store_order(order, hold, 'state', 'started', 'print', print, 'amount', int(amount), 'token', token, 'lease', int(b.now + lease))
+store_order(order, hold + EXPIRED_RETENTION, 'state', 'started', 'print', print, 'amount', int(amount), 'token', token,
+  'lease', int(b.now + lease))
 return reply('started')

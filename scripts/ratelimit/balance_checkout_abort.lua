@@ -27,7 +27,7 @@ if order.state == 'done' or has_aborted(order, token) then
 end
 local aborted = with_note(0, holder_of(token), unpack(order.aborted, 1, math.min(#order.aborted, MAX_HOLDERS - 1)))
 local freed = cancel_balance(b, token) or 0
-if not order.state or order.token == token and freed > 0 then
+if not order.state or order.token == token and freed > 0 and #b.holders == 1 then
   redis.call('HDEL', order.key, 'state')
   store_order(order, ABORTED_MS, 'aborted', aborted)
 elseif order.token == token then

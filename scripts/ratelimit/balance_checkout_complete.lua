@@ -33,11 +33,13 @@ bad = bad or needs_hold_id(id) or needs_token(token) or bad_retention
 if bad then return bad end
 
 local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
-if order.state == 'done' and (order.print ~= print or order.amount ~= amount) then
+local price = price_of(order, print, amount)
+if order.state == 'done' and not price then
   return redis.error_reply('CONFLICT the id was charged for another order')
 elseif order.state == 'done' then
   return {settlement.repeated, order.status, order.body}
 end
+amount = price or amount
 local outcome, failure = settle_balance(b, amount, retention, token)
 if failure or outcome == settlement.unknown then
   return failure or {outcome, '', ''}

@@ -31,5 +31,5 @@ end
 if b.state == 'held' then
   hold_balance(b, b.amount, hold)
 end
-store_order(order, hold, 'lease', int(b.now + lease))
+store_order(order, hold + EXPIRED_RETENTION, 'lease', int(b.now + lease))
 return 1

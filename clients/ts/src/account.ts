@@ -1,8 +1,11 @@
 /** What budgets and prepaid balances share: holds and their settlement. */
-import { ConflictError, LostError } from './errors.js';
+import { ConflictError, LostError, UnknownOutcomeError } from './errors.js';
+import { isOutage } from './guard.js';
 import { Locker, randomToken, RELEASE_TIMEOUT, untilAnswered, within, type Lock } from './lock.js';
 
 const DEFAULT_TTL = 10_000;
+/** For how many ms a settlement is repeated. It is longer than for a release, because no expiry makes up for a missed one. */
+const SETTLE_TIMEOUT = 30_000;
 
 export interface HoldOptions {
   /** How long the hold stays unless it is renewed, in ms: 10,000. */
@@ -130,8 +133,8 @@ export class Hold {
   }
 
   /**
-   * Charges the actual amount once, also if the hold was lost. It retries for 5 s during an outage, and can be repeated after
-   * an error. Its errors are those of `Account.settle`.
+   * Charges the actual amount once, also if the hold was lost. During an outage it retries for 30 s, and then throws
+   * UnknownOutcomeError: repeat it. Its other errors are those of `Account.settle`.
    */
   async settle(amount: number): Promise<Settlement> {
     if (this.settled) {
@@ -141,7 +144,9 @@ export class Hold {
     this.attempted = true;
     this.used = amount;
     await this.stopRenewing();
-    const { reply } = await untilAnswered(() => this.calls.settle(this.id, amount, this.token), RELEASE_TIMEOUT);
+    const { reply } = await untilAnswered(() => this.calls.settle(this.id, amount, this.token), SETTLE_TIMEOUT).catch((error: unknown) => {
+      throw isOutage(error) && !(error instanceof UnknownOutcomeError) ? new UnknownOutcomeError(error) : error;
+    });
     const settled = settlement(this.id, reply);
     [this.settled, this.used] = [settled, amount];
     return settled;

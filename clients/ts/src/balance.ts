@@ -40,7 +40,10 @@ export interface BalanceEntry {
 }
 
 export interface CheckoutOptions {
-  /** Says what is ordered. A repeat of the id with another fingerprint is a conflict. */
+  /**
+   * Says what is ordered. A repeat of the id with another fingerprint is a conflict, and one with the same keeps the first price.
+   * Without a fingerprint, another price is a conflict.
+   */
   fingerprint?: string;
   /** How long repeats get TakenError after this process has died, in ms: 30,000. */
   lease?: number;
@@ -99,7 +102,7 @@ export class Balance extends Account {
    * step. For the balance's retention, every repeat gets that response.
    *
    * Before `deliver` runs, it throws InsufficientError, TakenError while another attempt is delivering, or ConflictError if the id was
-   * used with another price or fingerprint. If `deliver` throws, nothing is charged, so it must throw only if it had no effect. If it
+   * used with another fingerprint. If `deliver` throws, nothing is charged, so it must throw only if it had no effect. If it
    * cannot tell, it throws an UnknownOutcomeError, and the price stays on hold for a retry. `deliver` runs again if an attempt dies or
    * loses the server for longer than its lease, so it must deliver each order id once.
    *

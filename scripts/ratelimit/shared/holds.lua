@@ -145,20 +145,19 @@ local function record_hold(h, state, amount, retention)
   return held
 end
 
--- cancel_hold sweeps, and cancels the hold of h.id: with a token for that attempt, and without one for all. It returns the amount
--- that this has freed, or nil if it has written nothing.
+-- cancel_hold sweeps, and cancels the hold of h.id: with a token for that attempt. Without one it does so for the anonymous holder, or
+-- if there is none for all. It returns the amount that this has freed, or nil if it has written nothing.
 local function cancel_hold(h, token)
   local others = h.state == 'held' and without_holder(h.holders, holder_of(token))
-  if token and (not others or #others == #h.holders) or not others and h.state ~= 'expired' then
+  local listed = others and #others < #h.holders
+  if token and not listed or not others and h.state ~= 'expired' then
     return nil
   end
   sweep_holds(h)
   if others and #others == 0 then
     return end_hold(h)
-  elseif not token then
-    return record_hold(h, 'cancelled', h.amount, EXPIRED_RETENTION)
-  elseif #others == 1 and others[1] == LAPSED then
-    return record_hold(h, 'expired', h.amount, EXPIRED_RETENTION)
+  elseif not listed or #others == 1 and others[1] == LAPSED then
+    return record_hold(h, token and 'expired' or 'cancelled', h.amount, EXPIRED_RETENTION)
   end
   store_hold(h, h.amount, h.deadline, others)
   return 0

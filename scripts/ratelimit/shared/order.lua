@@ -1,4 +1,4 @@
--- The record of a checkout, whose hold has the order's id. Its fields are:
+-- The record of a checkout, whose hold has the order's id. An unfinished one is kept for as long as its hold is known. Its fields are:
 --   state          'started' or 'done'
 --   print, amount  what the order is for
 --   token, lease   the attempt that is working, and the moment at which another may start
@@ -15,6 +15,15 @@ end
 
 local function has_aborted(order, token)
   return #without_holder(order.aborted, holder_of(token)) < #order.aborted
+end
+
+-- price_of returns what a call for the order holds or charges, or nil if it is for another order. If a fingerprint shows that it is the
+-- same, the first price stands: prices can change before a retry.
+local function price_of(order, print, amount)
+  if not order.state then
+    return amount
+  end
+  return order.print == print and (print ~= '' or order.amount == amount) and order.amount or nil
 end
 
 local function store_order(order, ttl, ...)

@@ -8,6 +8,8 @@ GRACE = 1.0
 
 RELEASE_TIMEOUT = 5.0
 
+SETTLE_TIMEOUT = 30.0
+"""How many seconds a settlement is repeated. Unlike with a release, no expiry makes up for a missed one."""
 RELEASE_PAUSE = 0.1
 """The seconds between two attempts of a release."""
 

@@ -1712,7 +1712,7 @@ def _read_balance_charge(reply: Any) -> BalanceCharge:
 
 class BalanceCheckout(NamedTuple):
     state: Literal["started", "in_flight", "done", "mismatch", "insufficient"]
-    """only started writes; mismatch: another amount or fingerprint"""
+    """only started writes; mismatch: the id is another order's"""
     status: str
     """with done: the stored status"""
     body: str
@@ -6397,20 +6397,19 @@ local function record_hold(h, state, amount, retention)
   return held
 end
 
--- cancel_hold sweeps, and cancels the hold of h.id: with a token for that attempt, and without one for all. It returns the amount
--- that this has freed, or nil if it has written nothing.
+-- cancel_hold sweeps, and cancels the hold of h.id: with a token for that attempt. Without one it does so for the anonymous holder, or
+-- if there is none for all. It returns the amount that this has freed, or nil if it has written nothing.
 local function cancel_hold(h, token)
   local others = h.state == 'held' and without_holder(h.holders, holder_of(token))
-  if token and (not others or #others == #h.holders) or not others and h.state ~= 'expired' then
+  local listed = others and #others < #h.holders
+  if token and not listed or not others and h.state ~= 'expired' then
     return nil
   end
   sweep_holds(h)
   if others and #others == 0 then
     return end_hold(h)
-  elseif not token then
-    return record_hold(h, 'cancelled', h.amount, EXPIRED_RETENTION)
-  elseif #others == 1 and others[1] == LAPSED then
-    return record_hold(h, 'expired', h.amount, EXPIRED_RETENTION)
+  elseif not listed or #others == 1 and others[1] == LAPSED then
+    return record_hold(h, token and 'expired' or 'cancelled', h.amount, EXPIRED_RETENTION)
   end
   store_hold(h, h.amount, h.deadline, others)
   return 0
@@ -6548,7 +6547,7 @@ local function settle_balance(b, amount, retention, token)
   return outcome
 end
 
--- The record of a checkout, whose hold has the order's id. Its fields are:
+-- The record of a checkout, whose hold has the order's id. An unfinished one is kept for as long as its hold is known. Its fields are:
 --   state          'started' or 'done'
 --   print, amount  what the order is for
 --   token, lease   the attempt that is working, and the moment at which another may start
@@ -6564,6 +6563,15 @@ end
 
 local function has_aborted(order, token)
   return #without_holder(order.aborted, holder_of(token)) < #order.aborted
+end
+
+-- price_of returns what a call for the order holds or charges, or nil if it is for another order. If a fingerprint shows that it is the
+-- same, the first price stands: prices can change before a retry.
+local function price_of(order, print, amount)
+  if not order.state then
+    return amount
+  end
+  return order.print == print and (print ~= '' or order.amount == amount) and order.amount or nil
 end
 
 local function store_order(order, ttl, ...)
@@ -7425,12 +7433,12 @@ end),
 -- @key costs (hash) hold id to amount, and those records; no TTL
 -- @key order (hash) the order's lease and response
 -- @arg id (string) the order's id, which is also that of its hold and its charge
--- @arg amount (count) the price: 1 to 10^15
+-- @arg amount (count) the price: 1 to 10^15. A repeat with a fingerprint keeps the first price
 -- @arg token (string) a random token that names this attempt
 -- @arg fingerprint (string) what is ordered, or a digest of that; it detects reuse of the id
 -- @arg lease (ms) time after which another attempt may start; balance_checkout_extend renews it
 -- @arg hold (ms) how long after the lease the price stays on hold, for a retry or a late completion
--- @reply state (started|in_flight|done|mismatch|insufficient) only started writes; mismatch: another amount or fingerprint
+-- @reply state (started|in_flight|done|mismatch|insufficient) only started writes; mismatch: the id is another order's
 -- @reply status (string) with done: the stored status
 -- @reply body (string) with done: the stored response
 -- @reply available (integer) the balance minus its holds
@@ -7462,7 +7470,8 @@ local backlog = balance_backlog(b)
 local function reply(state, status, body)
   return {state, status or '', body or '', b.balance - b.held, backlog}
 end
-if order.state and (order.print ~= print or order.amount ~= amount) then
+amount = price_of(order, print, amount)
+if not amount then
   return reply('mismatch')
 elseif order.state == 'done' then
   return reply('done', order.status, order.body)
@@ -7476,7 +7485,8 @@ if not is_covered(b, amount) then
 end
 
 hold_balance(b, amount, hold, holder_of(token))
-store_order(order, hold, 'state', 'started', 'print', print, 'amount', int(amount), 'token', token, 'lease', int(b.now + lease))
+store_order(order, hold + EXPIRED_RETENTION, 'state', 'started', 'print', print, 'amount', int(amount), 'token', token,
+  'lease', int(b.now + lease))
 return reply('started')
 end),
 }
@@ -7514,7 +7524,7 @@ if order.state == 'done' or has_aborted(order, token) then
 end
 local aborted = with_note(0, holder_of(token), unpack(order.aborted, 1, math.min(#order.aborted, MAX_HOLDERS - 1)))
 local freed = cancel_balance(b, token) or 0
-if not order.state or order.token == token and freed > 0 then
+if not order.state or order.token == token and freed > 0 and #b.holders == 1 then
   redis.call('HDEL', order.key, 'state')
   store_order(order, ABORTED_MS, 'aborted', aborted)
 elseif order.token == token then
@@ -7565,11 +7575,13 @@ bad = bad or needs_hold_id(id) or needs_token(token) or bad_retention
 if bad then return bad end
 
 local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
-if order.state == 'done' and (order.print ~= print or order.amount ~= amount) then
+local price = price_of(order, print, amount)
+if order.state == 'done' and not price then
   return redis.error_reply('CONFLICT the id was charged for another order')
 elseif order.state == 'done' then
   return {settlement.repeated, order.status, order.body}
 end
+amount = price or amount
 local outcome, failure = settle_balance(b, amount, retention, token)
 if failure or outcome == settlement.unknown then
   return failure or {outcome, '', ''}
@@ -7616,7 +7628,7 @@ end
 if b.state == 'held' then
   hold_balance(b, b.amount, hold)
 end
-store_order(order, hold, 'lease', int(b.now + lease))
+store_order(order, hold + EXPIRED_RETENTION, 'lease', int(b.now + lease))
 return 1
 end),
 }

@@ -7,13 +7,15 @@ from abc import ABC, abstractmethod
 from types import TracebackType
 from typing import Literal
 
-from evald._lease import RELEASE_TIMEOUT
+from evald._lease import RELEASE_TIMEOUT, SETTLE_TIMEOUT
+from evald.asyncio._guard import is_outage
 from evald.asyncio._holding import Holding
 from evald.asyncio._locker import Attempt, Locker
 from evald.asyncio._release import release_with_retries
 from evald.asyncio._tasks import Flight, within
 from evald.asyncio.lock import Lock
 from evald.errors import ConflictError, LostError
+from evald.functions import UnknownOutcomeError
 from evald.values import Settlement, Time, ms
 
 Outcome = Literal["charged", "late", "repeat", "unknown", "conflict"]
@@ -128,8 +130,8 @@ class Hold:
     async def settle(self, amount: int) -> Settlement:
         """Charges the actual amount once, also if the hold was lost.
 
-        It retries for 5 s during an outage, and can be repeated after an error. Its errors are those of
-        `Account.settle`.
+        During an outage it retries for 30 s, and then raises UnknownOutcomeError: repeat it. Its other errors are those
+        of `Account.settle`.
         """
         if self._settled:
             if amount != self._used:
@@ -195,6 +197,11 @@ class Hold:
             return True
 
         await self._stop_renewing()
-        await release_with_retries(attempt, overlap=False)
+        try:
+            await release_with_retries(attempt, overlap=False, timeout=SETTLE_TIMEOUT)
+        except Exception as error:
+            if is_outage(error) and not isinstance(error, UnknownOutcomeError):  # an earlier attempt may have charged
+                raise UnknownOutcomeError(f"outcome unknown: {error}") from error
+            raise
         self._settled, self._used = _settlement(self._id, *replies[0]), amount
         return self._settled

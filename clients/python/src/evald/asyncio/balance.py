@@ -87,10 +87,12 @@ class Balance(Account):
         stores that response in one step. For the balance's retention, every repeat gets the response.
 
         Before `deliver` runs, it raises InsufficientError, TakenError while another attempt is delivering, or
-        ConflictError if the id was used with another price or `fingerprint`, which says what is ordered. If `deliver`
-        raises, nothing is charged, so it must raise only if it had no effect. If it cannot tell, it raises an
-        UnknownOutcomeError, and the price stays on hold for a retry. Cancelling the caller stops neither the delivery
-        nor its charge.
+        ConflictError if the id was used with another `fingerprint`, which says what is ordered. A repeat with the same
+        fingerprint keeps the first price. Without one, another price is a conflict.
+
+        If `deliver` raises, nothing is charged, so it must raise only if it had no effect. If it cannot tell, it raises
+        an UnknownOutcomeError, and the price stays on hold for a retry. Cancelling the caller stops neither the
+        delivery nor its charge.
 
         After this process has died, repeats get TakenError for `lease`, and the price stays on hold for `hold` more.
         `deliver` then runs again, so it must deliver each order id once. During an outage the charge is retried for
