@@ -7,10 +7,10 @@
 -- @key order (hash) the order's lease and response
 -- @arg id (string) as in balance_checkout
 -- @arg token (string) as in balance_checkout
--- @reply given_up (bool) false: the order is done, or this is a repeat
+-- @reply given_up (bool) also true on a repeat; false: the order is done
 -- @complexity O(log N) with N holds and records
 -- @flags allow-oom
--- @auxiliary
+-- @idempotent
 -- @since 0.9.0
 -- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
 -- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-6 order-6 200 try-1 ab12 30000 900000
@@ -22,8 +22,10 @@ local bad = needs_hold_id(id) or needs_token(token)
 if bad then return bad end
 
 local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
-if order.state == 'done' or has_aborted(order, token) then
+if order.state == 'done' then
   return 0
+elseif has_aborted(order, token) then
+  return 1
 end
 local aborted = with_note(0, holder_of(token), unpack(order.aborted, 1, math.min(#order.aborted, MAX_HOLDERS - 1)))
 local freed = cancel_balance(b, token) or 0

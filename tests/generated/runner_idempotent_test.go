@@ -35,7 +35,8 @@ func idempotentOperations() map[string]operation {
 		f := func(ctx context.Context) (string, string, error) { return "201", o.Body, work(ctx) }
 		if o.Price != 0 {
 			wallet := client.NewBalance(a.Client, *cmp.Or(o.User, new("ann")), client.BalanceOptions{})
-			status, body, err := wallet.Checkout(ctx, o.Key, o.Price, client.CheckoutOptions{Fingerprint: o.Fingerprint, Lease: o.Lease.duration()}, f)
+			options := client.CheckoutOptions{Fingerprint: o.Fingerprint, Lease: o.Lease.duration()}
+			status, body, err := wallet.Checkout(ctx, o.Key, o.Price, options, f)
 			return object{"status": status, "body": body}, err
 		}
 		status, body, err := a.Idempotent(ctx, o.Key, o.Fingerprint, cmp.Or(o.Lease, 30_000).duration(), ttl, f)

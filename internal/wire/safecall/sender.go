@@ -55,7 +55,8 @@ var (
 	idRejected = regexp.MustCompile(`^(ERR Function not found$|NOSCRIPT No matching|NOPERM .*'(fcall|evalsha)')`)
 	badID      = regexp.MustCompile(`^ERR a call id`)
 	transient  = regexp.MustCompile(`^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) `)
-	denied     = regexp.MustCompile(`^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|DENIED|MISCONF|OOM|MOVED|ASK|CROSSSLOT|BUSY Redis) |^ERR internal error`)
+	denied     = regexp.MustCompile(`^(NOCALLID|NOPERM|NOAUTH|WRONGPASS|DENIED|MISCONF|OOM|MOVED|ASK|CROSSSLOT|BUSY Redis) |` +
+		`^ERR internal error`)
 )
 
 func errorMatches(err error, kinds ...*regexp.Regexp) bool {

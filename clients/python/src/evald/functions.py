@@ -30,6 +30,7 @@ _IDEMPOTENT: list[str] = [
     "rlock_extend",
     "rwlock_extend",
     "sem_refresh",
+    "balance_checkout_abort",
     "balance_checkout_extend",
     "balance_extend",
     "rl_extend",
@@ -67,7 +68,6 @@ _AUXILIARY: list[str] = [
     "sem_release",
     "balance_cancel",
     "balance_checkout",
-    "balance_checkout_abort",
     "balance_checkout_complete",
     "balance_reserve",
     "balance_settle",
@@ -2170,7 +2170,7 @@ class Ratelimit:
     def balance_checkout_abort(self, *, account: str, holds: str, costs: str, order: str, id: str, token: str) -> bool:
         """End an attempt that has delivered nothing. The order can be retried at once, and its hold stays only for other attempts.
 
-        Returns false: the order is done, or this is a repeat."""
+        Returns also true on a repeat; false: the order is done."""
         return _read_balance_checkout_abort(self._call("balance_checkout_abort", [_text(account), _text(holds), _text(costs), _text(order)], [_text(id), _text(token)], False))
 
     def balance_checkout_complete(self, *, account: str, holds: str, costs: str, order: str, id: str, amount: int, token: str, fingerprint: str, status: str, body: str, retention: float | timedelta | None = None) -> BalanceCheckoutComplete:
@@ -7499,10 +7499,10 @@ end),
 -- @key order (hash) the order's lease and response
 -- @arg id (string) as in balance_checkout
 -- @arg token (string) as in balance_checkout
--- @reply given_up (bool) false: the order is done, or this is a repeat
+-- @reply given_up (bool) also true on a repeat; false: the order is done
 -- @complexity O(log N) with N holds and records
 -- @flags allow-oom
--- @auxiliary
+-- @idempotent
 -- @since 0.9.0
 -- @example FCALL balance_top_up 1 prepaid:{ann} payment-1 5000
 -- @example FCALL balance_checkout 4 prepaid:{ann} prepaid:{ann}:holds prepaid:{ann}:costs prepaid:{ann}:order:order-6 order-6 200 try-1 ab12 30000 900000
@@ -7519,8 +7519,10 @@ local bad = needs_hold_id(id) or needs_token(token)
 if bad then return bad end
 
 local order, b = read_order(KEYS[4]), open_balance(KEYS, id, now_ms(), SWEEP)
-if order.state == 'done' or has_aborted(order, token) then
+if order.state == 'done' then
   return 0
+elseif has_aborted(order, token) then
+  return 1
 end
 local aborted = with_note(0, holder_of(token), unpack(order.aborted, 1, math.min(#order.aborted, MAX_HOLDERS - 1)))
 local freed = cancel_balance(b, token) or 0
