@@ -162,3 +162,16 @@ func TestRefundsAreForgottenWithTheirCharge(t *testing.T) {
 		}
 	})
 }
+
+func TestLapsedAttemptOutlastsARetryThatFails(t *testing.T) {
+	stopped(t, func(_ *testing.T, c *caller) {
+		k := keys("account", "holds", "costs")
+		c.call("balance_top_up", k[:1], "payment", 10)
+		c.want("[1 2 0]", "balance_reserve", k, "a", 8, 1000, "first")
+		c.pass(1000)
+		c.want("[1 2 0]", "balance_reserve", k, "a", 8, 1000, "retry")
+		c.want("1", "balance_cancel", k, "a", "retry")
+		c.want("[10 0 10 0]", "balance_get", k)
+		c.want("[2 2]", "balance_settle", k, "a", 8, day, "first")
+	})
+}
