@@ -17,8 +17,7 @@ type State struct {
 
 	compiles Compile // what runs as machine code
 	compiler *compiler
-	views    []*userdata // those whose view is open
-	closings uint64      // counts the calls of closeViews; see Fields
+	viewState
 
 	globals    *Table
 	stringMeta *Table

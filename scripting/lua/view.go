@@ -18,6 +18,12 @@ type viewer interface {
 	View(v *jit.View, written int)
 }
 
+// viewState is the part of a State that belongs to views.
+type viewState struct {
+	views    []*userdata // those whose view is open
+	closings uint64      // counts the calls of closeViews; see Fields
+}
+
 func (s *State) openView(u *userdata) *jit.View {
 	if u.view.Len == 0 && u.viewer != nil {
 		if u.viewer.View(&u.view, -1); u.view.Len > 0 {
