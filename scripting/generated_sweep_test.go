@@ -27,6 +27,11 @@ type sweep struct {
 	alone, afterWrite outcome
 }
 
+const (
+	memoryLimit = "script-max-memory"
+	unitLimit   = "max-unit-bytes"
+)
+
 var (
 	sweptKeys  = [2]string{"a", "b"}
 	otherWrite = []string{"G.POKE", "b", "1", "99", "3000"} // it also moves the buffer
@@ -58,18 +63,24 @@ func (w *sweep) restore(s *subject) {
 	s.commit()
 }
 
-// onBoth runs f for the interpreted and the compiled subject, from the same data. Their outcomes must be equal.
-func (w *sweep) onBoth(f func(*subject) outcome) outcome {
+// onEach runs f for both subjects, from the same data.
+func (w *sweep) onEach(f func(*subject) outcome) (interpreted, compiled outcome) {
 	var results []outcome
 	for _, s := range w.subjects() {
 		w.restore(s)
-		limits := s.r.Limits
+		saved := s.r.Limits
 		results = append(results, f(s))
-		s.r.Limits, s.ctx.Env.MaxUnit, s.tick, s.atSlice, s.beside = limits, 0, 0, nil, nil
+		s.r.Limits, s.ctx.Env.MaxUnit, s.tick, s.atSlice, s.beside = saved, 0, 0, nil, nil
 		s.verifyRows()
 	}
-	w.compare(results[0], results[1])
-	return results[0]
+	return results[0], results[1]
+}
+
+// onBoth is onEach for outcomes that must be equal.
+func (w *sweep) onBoth(f func(*subject) outcome) outcome {
+	want, got := w.onEach(f)
+	w.compare(want, got)
+	return want
 }
 
 // callUpTo makes the call so that its first slice ends after about that many of its own steps.
@@ -154,21 +165,52 @@ func (w *sweep) reenter(s *subject) string {
 	return reply
 }
 
-// raise repeats the call under a limit that rises until the call stays below it.
-func (w *sweep) raise(name string, set func(s *subject, limit int)) {
-	for limit, stopped := 1, true; stopped; limit += 16 + limit/16 {
-		w.doing = fmt.Sprintf("%q with %s %d", w.words, name, limit)
-		stopped = strings.Contains(w.onBoth(func(s *subject) outcome {
-			set(s, limit)
-			got := s.call(w.entry, w.words)
-			if got.failed() && w.entry.rollback && got.data != w.before {
-				w.fail("%s: the failed call has changed data: %v", s.name, got)
-			}
-			if strings.Contains(got.reply, name) {
-				w.counts[name]++
-			}
-			return got
-		}).reply, name)
+// risingLimits yields rising numbers of bytes.
+func risingLimits(yield func(int) bool) {
+	for limit := 1; yield(limit); limit += 16 + limit/16 {
+	}
+}
+
+// callLimited makes the call after a limit of that name has been set.
+func (w *sweep) callLimited(s *subject, name string) outcome {
+	got := s.call(w.entry, w.words)
+	if got.failed() && w.entry.rollback && got.data != w.before {
+		w.fail("%s: the failed call has changed data: %v", s.name, got)
+	}
+	if strings.Contains(got.reply, name) {
+		w.counts[name]++
+	}
+	return got
+}
+
+// limitUnit raises max-unit-bytes until the call stays below it.
+func (w *sweep) limitUnit() {
+	for limit := range risingLimits {
+		w.doing = fmt.Sprintf("%q with %s %d", w.words, unitLimit, limit)
+		got := w.onBoth(func(s *subject) outcome { s.ctx.Env.MaxUnit = limit; return w.callLimited(s, unitLimit) })
+		if !strings.Contains(got.reply, unitLimit) {
+			return
+		}
+	}
+}
+
+// limitMemory raises script-max-memory until the call stays below it. A count of live memory includes dead registers, which machine
+// code need not write. So a call that is close to the limit can stop elsewhere. That must be rare, and ends the comparison.
+func (w *sweep) limitMemory() {
+	for limit := range risingLimits {
+		w.doing = fmt.Sprintf("%q with %s %d", w.words, memoryLimit, limit)
+		want, got := w.onEach(func(s *subject) outcome { s.r.Limits.MaxMemory = int64(limit); return w.callLimited(s, memoryLimit) })
+		want.bytes, got.bytes = 0, 0
+		if !strings.Contains(want.reply+got.reply, memoryLimit) {
+			w.compare(want, got)
+			return
+		}
+		if want != got {
+			w.t.Logf("seed %d, %s:\ninterpreted: %v\ncompiled:    %v", w.seed, w.doing, want, got)
+			w.diverged = true
+			w.counts["diverged"]++
+			return
+		}
 	}
 }
 
@@ -183,17 +225,23 @@ func sweepCalls(tr *trial, entries, most int) {
 			w.kill(step)
 			w.preempt(step)
 		}
+		w.limitUnit()
 		if !strings.Contains(tr.program.source, "coroutine") { // the VM panics if a growing call stack meets the limit: see growCalls
-			w.raise("script-max-memory", func(s *subject, limit int) { s.r.Limits.MaxMemory = int64(limit) })
+			w.limitMemory()
 		}
-		w.raise("max-unit-bytes", func(s *subject, limit int) { s.ctx.Env.MaxUnit = limit })
+		if tr.diverged {
+			return
+		}
 	}
 	tr.play(lateCalls/9, true)
 }
 
 func testSweeps(t *testing.T, first uint64, seeds, entries, most int) {
-	runTrials(t, first, seeds, func(tr *trial) { sweepCalls(tr, entries, most) },
-		"killed", "conflicts", "writes during a preemption", "script-max-memory", "max-unit-bytes")
+	counts := runTrials(t, first, seeds, func(tr *trial) { sweepCalls(tr, entries, most) },
+		"killed", "conflicts", "writes during a preemption", memoryLimit, unitLimit)
+	if counts["diverged"] > 1+counts[memoryLimit]/500 {
+		t.Error("the memory limit often stops compiled code elsewhere")
+	}
 }
 
 func TestGeneratedModulesAtEveryStep(t *testing.T) { testSweeps(t, 1, 10, 2, 120) }

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -38,7 +36,6 @@ type subject struct {
 	trial *trial
 	name  string
 	rows  enginetest.Rows
-	steps map[string]int64 // by entry point, as SCRIPT STATS has shown them last
 
 	now, tick int64  // ns; the clock advances by tick whenever it is read
 	atSlice   func() // is called once, when the first slice has ended
@@ -58,8 +55,9 @@ type trial struct {
 
 	interpreted, compiled *subject
 	// flushed is interpreted too, and calls a command after each statement. So it keeps no view open and no write pending. It may be nil.
-	flushed *subject
-	counts  map[string]int
+	flushed  *subject
+	counts   map[string]int
+	diverged bool // see sweep.limitMemory
 }
 
 func (tr *trial) fail(format string, args ...any) {
@@ -72,7 +70,7 @@ func (tr *trial) fail(format string, args ...any) {
 }
 
 func (tr *trial) newSubject(name, afterStatement string, mode lua.Compile, reuse lua.ReuseMode) *subject {
-	s := &subject{world: newWorld(tr.t), trial: tr, name: name, steps: map[string]int64{}}
+	s := &subject{world: newWorld(tr.t), trial: tr, name: name}
 	s.r.SetCompile(mode)
 	if mode == lua.CompileNothing { // with the tag luaeager, SetCompile cannot turn the compiler off
 		*(*lua.Compile)(reflect.ValueOf(s.r.state).Elem().FieldByName("compiles").Addr().UnsafePointer()) = mode
@@ -196,32 +194,34 @@ func (s *subject) verifyRows() {
 
 // An outcome is what a client can learn about a call.
 type outcome struct {
-	reply string
-	data  [32]byte
-	steps int64
+	reply        string
+	data         [32]byte
+	steps, bytes int64
 }
 
 func (o outcome) failed() bool { return o.reply[0] == '-' }
 func (o outcome) String() string {
-	return fmt.Sprintf("%q, %d steps, data %x", o.reply, o.steps, o.data[:4])
+	return fmt.Sprintf("%q, %d steps, %d bytes, data %x", o.reply, o.steps, o.bytes, o.data[:4])
 }
 
-// sameEffect leaves out the steps.
+// sameEffect leaves out the steps and bytes.
 func (o outcome) sameEffect(p outcome) bool { return o.reply == p.reply && o.data == p.data }
 
 func (s *subject) call(e *generatedEntry, words []string) outcome {
-	if s.beside != nil { // a call that shares a key with its turn would be restarted instead of suspended
+	preempted := s.beside != nil
+	if preempted { // a call that shares a key with its turn would be restarted instead of suspended
 		s.commit()
 	}
 	s.maybeCollect()
 	o := outcome{reply: s.send(words...), data: s.ks.Digest()}
-	_, text, _ := strings.Cut(s.must("SCRIPT", "STATS", e.name), "steps\r\n:")
-	text, _, _ = strings.Cut(text, "\r")
-	total, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
+	_, text, _ := strings.Cut(s.must("SCRIPT", "STATS", e.name), "steps\r\n")
+	if _, err := fmt.Sscanf(text, ":%d\r\n$9\r\nmax_bytes\r\n:%d", &o.steps, &o.bytes); err != nil {
 		s.trial.fail("SCRIPT STATS: %v", err)
 	}
-	o.steps, s.steps[e.name] = total-s.steps[e.name], total
+	s.must("SCRIPT", "STATS", e.name, "RESET")
+	if preempted { // also after each compilation, and that changes which handles and stacks are reused
+		o.bytes = 0
+	}
 	return o
 }
 
@@ -278,8 +278,6 @@ func (tr *trial) play(calls int, late bool) {
 	}
 }
 
-var errorDuration = regexp.MustCompile(`usec\r\n:\d+`)
-
 // finish compares the tracebacks of all errors.
 func (tr *trial) finish() {
 	tr.doing = "at the end"
@@ -289,9 +287,9 @@ func (tr *trial) finish() {
 		if faults := s.ks.Check(); len(faults) > 0 {
 			tr.fail("%s: %v", s.name, faults)
 		}
-		logs = append(logs, errorDuration.ReplaceAllString(s.must("SCRIPT", "ERRORS"), ""))
+		logs = append(logs, s.must("SCRIPT", "ERRORS"))
 	}
-	if logs[0] != logs[1] {
+	if logs[0] != logs[1] && !tr.diverged {
 		tr.fail("SCRIPT ERRORS\ninterpreted: %q\ncompiled:    %q", logs[0], logs[1])
 	}
 	info := tr.compiled.r.Info().Compiler
