@@ -66,23 +66,50 @@ func numbered(line string, first int) func(i int) []string {
 
 // run returns the server's CPU time and the elapsed time, in microseconds per call. An error reply ends the benchmark.
 func (p pipeline) run(s *measure.Server) (cpu, elapsed float64) {
+	return p.timed(s, func(send, receive func(batch int)) {
+		for first := 0; first < len(p.batches); first += p.clients {
+			for i := range p.clients {
+				send(first + i)
+			}
+			for i := range p.clients {
+				receive(first + i)
+			}
+		}
+	})
+}
+
+// runClosedLoop is run, but a client sends its next batch without waiting for the replies to all other clients.
+func (p pipeline) runClosedLoop(s *measure.Server) (cpu, elapsed float64) {
+	return p.timed(s, func(send, receive func(batch int)) {
+		for i := range len(p.batches) + p.clients {
+			if i >= p.clients {
+				receive(i - p.clients)
+			}
+			if i < len(p.batches) {
+				send(i)
+			}
+		}
+	})
+}
+
+// timed connects the clients, and measures a schedule of the batches. The clients take the batches in turn.
+func (p pipeline) timed(s *measure.Server, schedule func(send, receive func(batch int))) (cpu, elapsed float64) {
 	conns, buf := make([]net.Conn, p.clients), make([]byte, 64<<10)
 	for i := range conns {
 		conns[i] = proctest.Dial(s.TB, s.Addr).Conn
 		defer conns[i].Close()
 	}
+	send := func(batch int) {
+		_, err := conns[batch%p.clients].Write(p.batches[batch])
+		must(s.TB, err)
+	}
+	receive := func(batch int) {
+		left := p.depth
+		must(s.TB, readReplies(conns[batch%p.clients], buf, func(n int) bool { left -= n; return left > 0 }))
+	}
 	cpu = s.Cost(p.calls(), func() {
 		began := time.Now()
-		for first := 0; first < len(p.batches); first += p.clients {
-			for i, c := range conns {
-				_, err := c.Write(p.batches[first+i])
-				must(s.TB, err)
-			}
-			for _, c := range conns {
-				left := p.depth
-				must(s.TB, readReplies(c, buf, func(n int) bool { left -= n; return left > 0 }))
-			}
-		}
+		schedule(send, receive)
 		elapsed = measure.Micros(time.Since(began)) / float64(p.calls())
 	})
 	return cpu, elapsed

@@ -20,6 +20,7 @@ type bundledModule struct {
 	library       string           // the source that evald loads, unless the module is bundled
 	keys          map[string]calls // the commands that create each
 	rows, minutes []calls
+	unpipelined   []calls
 	skipped       []string
 }
 
@@ -66,6 +67,8 @@ func readModuleTable(t *testing.T, path string) (all []*bundledModule) {
 			m.rows = append(m.rows, c)
 		case "minute":
 			m.minutes = append(m.minutes, parseCalls(rest))
+		case "short":
+			m.unpipelined = append(m.unpipelined, parseCalls(rest))
 		case "skip":
 			m.skipped = append(m.skipped, name)
 		default:
@@ -134,9 +137,12 @@ func appendPart(b []byte, part string, number int, rng *rand.Rand) []byte {
 }
 
 // pipeline returns n calls from the number first on, which one connection sends in batches of depth.
-func (c calls) pipeline(first, n, depth int) pipeline {
+func (c calls) pipeline(first, n, depth int) pipeline { return c.pipelines(1, first, n, depth) }
+
+// pipelines is pipeline for several connections.
+func (c calls) pipelines(clients, first, n, depth int) pipeline {
 	rng, size := rand.New(rand.NewPCG(uint64(first), 0)), len(c.commands)
-	return newPipeline(1, depth*size, n*size, func(i int) []string { return c.commands[i%size].expand(first+i/size, rng) })
+	return newPipeline(clients, depth*size, n*size, func(i int) []string { return c.commands[i%size].expand(first+i/size, rng) })
 }
 
 // needs returns the names of the module's keys that the calls use.

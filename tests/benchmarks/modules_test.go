@@ -61,6 +61,7 @@ func bundledModules(t *testing.T) {
 	if len(names) > 1 {
 		printTypicalAndSlowest(rows, names[1])
 	}
+	unpipelinedCalls(t, all)
 	scope(t, func(t *testing.T) { minuteLoads(t, all) })
 	section(t, emptyCommand, "empty command")
 	section(t, exampleModule, "example module")

@@ -60,13 +60,17 @@ func throughput(t *testing.T) {
 	}
 }
 
-// runMix runs the flags in a file of bench/mixes, which name their scripts relative to that directory.
-func runMix(t *testing.T, addrs []string, mix string) (summary bench.Summary) {
+func runMix(t *testing.T, addrs []string, mix string) bench.Summary {
+	return generateMix(t, addrs, mix, "--warmup", "--clients", 50, "--rounds", measure.Rounds(11), "--requests", measure.Scaled(50_000),
+		"--teardown=flush.lua")
+}
+
+// generateMix adds the flags in a file of bench/mixes, which name their scripts relative to that directory.
+func generateMix(t *testing.T, addrs []string, mix string, flags ...any) (summary bench.Summary) {
 	scope(t, func(t *testing.T) {
 		t.Chdir(measure.Root + "/bench/mixes")
 		text, err := os.ReadFile(mix + ".mix")
 		must(t, err)
-		flags := []any{"--warmup", "--clients", 50, "--rounds", measure.Rounds(11), "--requests", measure.Scaled(50_000), "--teardown=flush.lua"}
 		for line := range strings.Lines(string(text)) {
 			if line[0] != '#' {
 				flags = append(flags, strings.TrimSpace(line))
