@@ -146,7 +146,7 @@ type ModuleValue struct {
 	v value
 	o *moduleObject // nil: inline or absent
 
-	// edited is the range that Edit has touched last. Further changes in it need no touch while the undo scope lasts.
+	// edited is the range that was touched last. Further changes in it need no touch while the undo scope lasts.
 	edited struct {
 		scope        uint64
 		id, from, to uint32
@@ -317,6 +317,9 @@ func (m *ModuleValue) count() {
 // touchKey records that the key is about to change.
 func (m *ModuleValue) touchKey() {
 	v := &m.v
+	if m.o != nil {
+		m.o.revision = 0
+	}
 	if v.touched || v.db == nil {
 		return
 	}
@@ -342,29 +345,10 @@ func (m *ModuleValue) SetVersion(version int) {
 func (m *ModuleValue) Edit(id uint32, from, to int) []byte {
 	m.touchKey()
 	b := m.Buffer(id)
-	if m.o == nil || m.v.db == nil {
-		return b
-	}
-	if e, scope := &m.edited, m.v.db.ks.undoScope(); e.scope != scope || e.id != id || from < int(e.from) || to > int(e.to) {
-		if from < to { // neighbours are often changed next, and lie in the same pages
-			from, to = from&^(minModulePage-1), min((to+minModulePage-1)&^(minModulePage-1), len(b))
-		}
-		m.touchBuffer(id, b, from, to)
-		e.scope, e.id, e.from, e.to = scope, id, uint32(from), uint32(to)
+	if m.o != nil && m.v.db != nil && !m.isEdited(id, from, to) {
+		m.touchPages(id, b, from, to)
 	}
 	return b
-}
-
-// SetBits sets bits of a buffer that are 0 now. Bit 0 is the lowest of the first byte.
-func (m *ModuleValue) SetBits(id uint32, positions []uint64) {
-	m.touchKey()
-	b := m.Buffer(id)
-	if m.o != nil && m.v.db != nil {
-		m.touchBits(id, b, positions)
-	}
-	for _, p := range positions {
-		b[p/8] |= 1 << (p % 8)
-	}
 }
 
 // Resize sets a buffer's length, up to MaxModuleBuffer. New bytes are zero. Length 0 deletes the buffer.
@@ -380,7 +364,7 @@ func (m *ModuleValue) Resize(id uint32, n int) {
 		m.promote()
 	}
 	old, before := m.o.buffers[id], m.o.memory()
-	m.touchBuffer(id, old, min(n, len(old)), len(old))
+	m.touchBuffer(id, old, min(n, len(old)), len(old), nil)
 	m.o.resize(id, n)
 	if db := m.v.db; db != nil {
 		db.ks.objects.used += m.o.memory() - before

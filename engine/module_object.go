@@ -42,6 +42,8 @@ type moduleObject struct {
 	used    int       // memory of the buffers and maps
 	scope   uint64    // the undo scope in which a touchWhole covers every change
 
+	revision uint64 // see ModuleValue.Revision; every change sets it to 0
+
 	maps    map[MapID]*table.Table
 	entries int          // of all maps
 	table   *objectTable // that indexes its terms and its deadline, or nil
@@ -70,6 +72,7 @@ func newModuleObject(h typeHeader) *moduleObject {
 // resize sets a buffer's length. Only a buffer that changes its size gets spare capacity: most large ones never do.
 func (o *moduleObject) resize(id uint32, n int) []byte {
 	old := o.buffers[id]
+	o.revision = 0
 	o.bytes += n - len(old)
 	var b []byte
 	switch size := sizeClass(n); {
@@ -170,6 +173,7 @@ func (o *moduleObject) element(dst, sub []byte) ([]byte, bool) {
 }
 
 func (o *moduleObject) putElement(sub, val []byte) error {
+	o.revision = 0
 	switch h := typeHeader(val); {
 	case len(sub) == 0 && h.valid() && h.size() == len(h):
 		o.header, o.shift = bytes.Clone(val), h.shift()
@@ -196,6 +200,7 @@ func (o *moduleObject) putElement(sub, val []byte) error {
 }
 
 func (o *moduleObject) dropElement(sub []byte) {
+	o.revision = 0
 	switch len(sub) {
 	case lengthSub:
 		o.resize(binary.BigEndian.Uint32(sub), 0)
@@ -262,8 +267,8 @@ func (o *moduleObject) pages(from, to int) (first, end int) {
 }
 
 // touchBuffer records that b[from:to] of a buffer b, and perhaps its length, are about to change. The touch's name is
-// a patchRange followed by the id.
-func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int) {
+// a patchRange followed by the id and the words.
+func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int, words wordList) {
 	if m.v.db == nil {
 		return
 	}
@@ -273,38 +278,37 @@ func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int) {
 	if m.o.scope == ks.undoScope() {
 		return
 	}
-	var name [16]byte
+	var name [bufferName]byte
 	le.PutUint64(name[:], uint64(from)|uint64(to)<<32)
 	le.PutUint64(name[8:], uint64(len(b))|uint64(id)<<32)
 	i := entryObject(m.v.e)
 	t := touch{kind: touchBuffer, obj: i, id: ks.objects.at(i).id, name: ks.save(name[:])}
-	if ks.unit.undo {
+	if len(words) > 0 {
+		t.name.to = ks.save(words).to
+	} else if ks.unit.undo {
 		t.prev = ks.saveUndo(b[from:to])
 	}
 	ks.record(t)
 }
 
-// touchBits records that the bits at these positions, which are 0, are about to be set. It is a touchBuffer with an
-// empty range, whose name continues with the positions.
-func (m *ModuleValue) touchBits(id uint32, b []byte, positions []uint64) {
-	ks := m.v.db.ks
-	ks.unit.bytes += len(positions) * (elementPrefix + pageSub + m.o.header.pageSize())
-	if m.o.scope == ks.undoScope() {
-		return
+// touchPages is touchBuffer for all small pages around the range, because neighbours are often changed next.
+func (m *ModuleValue) touchPages(id uint32, b []byte, from, to int) {
+	if from < to {
+		from, to = from&^(minModulePage-1), min((to+minModulePage-1)&^(minModulePage-1), len(b))
 	}
-	m.touchBuffer(id, b, 0, 0)
-	for _, p := range positions {
-		ks.turn.arena = binary.LittleEndian.AppendUint64(ks.turn.arena, p)
-	}
-	ks.turn.touches.At(ks.turn.touches.Len() - 1).name.to = ks.save(nil).to
+	m.touchBuffer(id, b, from, to, nil)
+	m.setEdited(id, from, to)
 }
 
-// touchedBits calls f for the bits of a touchBits.
-func (ks *Keyspace) touchedBits(t *touch, f func(at int, mask byte)) {
-	for b := ks.span(t.name)[16:]; len(b) > 0; b = b[8:] {
-		p := binary.LittleEndian.Uint64(b)
-		f(int(p/8), 1<<(p%8))
-	}
+func (m *ModuleValue) setEdited(id uint32, from, to int) {
+	e := &m.edited
+	e.scope, e.id, e.from, e.to = m.v.db.ks.undoScope(), id, uint32(from), uint32(to)
+}
+
+// isEdited reports whether a change of the range needs no further touch.
+func (m *ModuleValue) isEdited(id uint32, from, to int) bool {
+	e := &m.edited
+	return e.scope == m.v.db.ks.undoScope() && e.id == id && from >= int(e.from) && to <= int(e.to)
 }
 
 func (ks *Keyspace) touchedBuffer(t *touch) uint32 {
@@ -322,7 +326,7 @@ func (ks *Keyspace) revertBuffer(o *moduleObject, t *touch) {
 	r := ks.patchRange(t)
 	b := o.resize(ks.touchedBuffer(t), r.length)
 	copy(b[r.from:], ks.undo[t.prev.from:t.prev.to])
-	ks.touchedBits(t, func(at int, mask byte) { b[at] &^= mask })
+	ks.touchedWords(t).undo(b, 0)
 }
 
 // encodeBuffer writes the length of a touchBuffer, unless an earlier touch has, and collects the changed ranges.
@@ -332,7 +336,8 @@ func (ks *Keyspace) encodeBuffer(w RowWriter, t *touch) {
 		return
 	}
 	o, r, id := slot.v.(*moduleObject), ks.patchRange(t), ks.touchedBuffer(t)
-	if buffer, _ := o.pagedBytes(id); r.length != len(buffer) && b.written.insert(objectRow{t.obj, id, lengthRow}) {
+	buffer, _ := o.pagedBytes(id)
+	if r.length != len(buffer) && b.written.insert(objectRow{t.obj, id, lengthRow}) {
 		b.key = o.appendPagesSub(slot.home.rowPrefix(b.key[:0], slot.id), id)
 		if b.val = binary.BigEndian.AppendUint32(b.val[:0], uint32(len(buffer))); len(buffer) > 0 {
 			w.Set(b.key, b.val)
@@ -340,7 +345,9 @@ func (ks *Keyspace) encodeBuffer(w RowWriter, t *touch) {
 			w.Delete(b.key)
 		}
 	}
-	changed := b.edits.of(t.obj, id)
+	changed, words := b.edits.of(t.obj, id), ks.touchedWords(t)
 	changed.add(r.from, r.to)
-	ks.touchedBits(t, func(at int, _ byte) { changed.add(at, at+1) })
+	for i := range words.len() { // no change is lost: the first touch of a byte since its last row has the value in that row
+		changed.add(words.at(i).changed(buffer))
+	}
 }

@@ -57,9 +57,7 @@ func (c *Change) AppendPatch(b []byte) ([]byte, bool) {
 			entries = append(entries, ks.span(t.name))
 			continue
 		}
-		id, r := ks.touchedBuffer(t), ks.patchRange(t)
-		edits = append(edits, bufferEdit{id, r.from, r.to})
-		ks.touchedBits(t, func(at int, _ byte) { edits = append(edits, bufferEdit{id, at, at + 1}) })
+		ks.touchedRanges(t, func(from, to int) { edits = append(edits, bufferEdit{ks.touchedBuffer(t), from, to}) })
 	}
 	return m.appendEntries(m.appendEdits(b, edits), entries), true
 }

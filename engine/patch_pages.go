@@ -185,6 +185,9 @@ func (a *Applier) patchPages(key []byte, r *rowpatch.Reader) error {
 	if !ok || string(o.appendPagesSub(a.patched[:0], buffer)) != string(sub) {
 		return rowpatch.ErrMismatch
 	}
+	if m, ok := o.(*moduleObject); ok {
+		m.revision = 0
+	}
 	bytes, shift := o.pagedBytes(buffer)
 	for at, b, ok := r.NextWrite(); ok; at, b, ok = r.NextWrite() {
 		if shift != r.Shift || at+len(b) > len(bytes) {

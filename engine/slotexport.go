@@ -206,15 +206,13 @@ func (x *Exporter) noteElements(c *objectCopy, o object, t *touch) {
 			add(be.AppendUint32(sub[:0], uint32(p*stringPage)), stringPage)
 		}
 	case touchBuffer:
-		m, r := o.(*moduleObject), ks.patchRange(t)
+		m := o.(*moduleObject)
 		add(be.AppendUint32(sub[:0], ks.touchedBuffer(t)), 0)
-		pages := func(from, to int) {
+		ks.touchedRanges(t, func(from, to int) {
 			for p, end := m.pages(from, to); p < end; p++ {
 				add(be.AppendUint32(sub[:lengthSub], uint32(p)), 1<<m.shift)
 			}
-		}
-		pages(r.from, r.to)
-		ks.touchedBits(t, func(at int, _ byte) { pages(at, at+1) })
+		})
 	}
 }
 
