@@ -217,7 +217,7 @@ func writeProfile(w io.Writer, name string, source listing, reports ...resp.Valu
 		fmt.Fprintf(w, "\nLines are counted only in a call's first millisecond, and %.0f%% of the time came after that. So the runs are\n"+
 			"lower bounds, and can be far too low. Times and commands cover whole calls.\n", min(100, 100*float64(uncounted)/total))
 	}
-	writeLoops(w, source, profiledLoops(lines, reports))
+	writeCompiled(w, source, lines, reports)
 	if len(shown) > longListing {
 		writeHottest(w, source, shown, lines, total)
 	}

@@ -74,3 +74,18 @@ func TestProfileShowsLoops(t *testing.T) {
 		}
 	}
 }
+
+func TestProfileShowsTheCallback(t *testing.T) {
+	lines := respList(respList("line", 2, "usec", "1"))
+	for want, callback := range map[string]resp.Value{
+		"\ninterpreted     1  function f()\n  reason: a call\n  at            2  g()\n": respList("line", 1, "mode", "interpreted",
+			"reason", "a call", "reason_line", 2),
+		"\ninterpreted\n  reason: in Go\n": respList("mode", "interpreted", "reason", "in Go"),
+	} {
+		var out strings.Builder
+		err := writeProfile(&out, "f", profiled{}.listing("function f()\n  g()\nend"), respList("measured", 1, "lines", lines, "callback", callback))
+		if _, got, _ := strings.Cut(out.String(), "callback:"); err != nil || got != want {
+			t.Errorf("callback = %q, %v; want %q", got, err, want)
+		}
+	}
+}
