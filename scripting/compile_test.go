@@ -46,7 +46,7 @@ func TestProfileOfLoops(t *testing.T) {
 	w.deployModule("module.command{syntax = 'M.SUM', callback = function()\nlocal n = 0\nfor i = 1, 200 do\nn = n + i\nend\nreturn n end}")
 	for name, call := range map[string]string{"sum": "FCALL sum 0", "M.SUM": "M.SUM"} {
 		w.do("SCRIPT", "PROFILE", name, "ON")
-		for _, want := range []string{measuredLoop, "\ncompiled\r", "runs\r\n:400\r"} {
+		for _, want := range []string{lua.OnlyHooked, "\ncompiled\r", "runs\r\n:400\r"} {
 			if got := w.do(strings.Fields(call)...); got != ":20100\r\n" {
 				t.Errorf("%s = %q, want 20100", call, got)
 			}

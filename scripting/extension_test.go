@@ -121,7 +121,7 @@ func TestProfile(t *testing.T) {
 		}
 		w.do(call...)
 		got := w.do("script", "profile", name, "report")
-		if !strings.HasPrefix(got, "*10\r\n$4\r\nruns\r\n:1\r\n$8\r\nmeasured\r\n:1\r\n") {
+		if !strings.HasPrefix(got, "*12\r\n$4\r\nruns\r\n:1\r\n$8\r\nmeasured\r\n:1\r\n") {
 			t.Errorf("%s: %q", name, got)
 		}
 		w.do("script", "profile", name, "off")

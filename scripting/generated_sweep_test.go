@@ -200,7 +200,7 @@ func (w *sweep) limitMemory() {
 	for limit := range risingLimits {
 		w.doing = fmt.Sprintf("%q with %s %d", w.words, memoryLimit, limit)
 		want, got := w.onEach(func(s *subject) outcome { s.r.Limits.MaxMemory = int64(limit); return w.callLimited(s, memoryLimit) })
-		want.bytes, got.bytes = 0, 0
+		want.bytes, got.bytes, got.paused = 0, 0, false
 		if !strings.Contains(want.reply+got.reply, memoryLimit) {
 			w.compare(want, got)
 			return

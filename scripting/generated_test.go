@@ -197,6 +197,7 @@ type outcome struct {
 	reply        string
 	data         [32]byte
 	steps, bytes int64
+	paused       bool // for a compilation
 }
 
 func (o outcome) failed() bool { return o.reply[0] == '-' }
@@ -213,6 +214,7 @@ func (s *subject) call(e *generatedEntry, words []string) outcome {
 		s.commit()
 	}
 	s.maybeCollect()
+	traces := s.r.Info().Compiler.Traces
 	o := outcome{reply: s.send(words...), data: s.ks.Digest()}
 	_, text, _ := strings.Cut(s.must("SCRIPT", "STATS", e.name), "steps\r\n")
 	if _, err := fmt.Sscanf(text, ":%d\r\n$9\r\nmax_bytes\r\n:%d", &o.steps, &o.bytes); err != nil {
@@ -222,6 +224,7 @@ func (s *subject) call(e *generatedEntry, words []string) outcome {
 	if preempted { // also after each compilation, and that changes which handles and stacks are reused
 		o.bytes = 0
 	}
+	o.paused = s.r.Info().Compiler.Traces > traces
 	return o
 }
 
@@ -236,6 +239,9 @@ func (tr *trial) sendToAll(words ...string) {
 }
 
 func (tr *trial) compare(interpreted, compiled outcome) {
+	if compiled.paused { // like the end of a slice, that splits the journal's record for undo in two
+		compiled.bytes, compiled.paused = interpreted.bytes, false
+	}
 	if interpreted != compiled {
 		tr.fail("interpreted: %v\ncompiled:    %v", interpreted, compiled)
 	}

@@ -181,13 +181,14 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	now := r.opt.Env.Nanotime()
 	var slot **profile
 	var code *lua.Proto
+	var callback lua.Value // nil for a script
 	s := r.scriptCalled(c.Args[2])
 	if s != nil {
 		slot, code = &s.profile, s.proto
 	} else if f := r.loader.measured(c.Args[2]); f != nil {
-		slot, code, err = &f.profile, f.lib.proto, r.checkInspection(c, f)
+		slot, code, callback, err = &f.profile, f.lib.proto, f.callback, r.checkInspection(c, f)
 	} else if cmd := r.loader.customCommand(c.Args[2]); cmd != nil {
-		slot, code, err = &cmd.profile, cmd.lib.proto, r.checkInspection(c, &cmd.function)
+		slot, code, callback, err = &cmd.profile, cmd.lib.proto, cmd.callback, r.checkInspection(c, &cmd.function)
 	} else {
 		return errNoCode
 	}
@@ -219,7 +220,7 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 			return command.Error("ERR Profiling of this script is off")
 		}
 		(*slot).endsAt = now + (*slot).idle
-		(*slot).reply(c.Reply, r.state, code)
+		(*slot).reply(c.Reply, r.state, code, callback)
 		return nil
 	default:
 		return command.ErrSyntax
@@ -245,8 +246,8 @@ func profileIdle(c *command.Ctx) (int64, error) {
 	return seconds * 1e9, err
 }
 
-func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
-	out.Map(5)
+func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto, callback lua.Value) {
+	out.Map(6)
 	out.BulkString("runs")
 	out.Int(int64(p.runs))
 	out.BulkString("measured")
@@ -277,4 +278,10 @@ func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
 	p.replyLoops(out, s, code)
 	out.BulkString("uncounted_usec")
 	out.Int(p.uncounted / 1000)
+	out.BulkString("callback")
+	if code == nil {
+		replyVerdict(out, lua.Verdict{Reason: lua.NotHot})
+	} else {
+		replyVerdict(out, s.Callback(code, callback))
+	}
 }

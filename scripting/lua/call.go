@@ -15,22 +15,35 @@ const (
 
 // callValue calls the function at stack index fn. Its arguments are above it, up to top. The results replace
 // the function, and top is then behind the last one. The call counts as a C level.
-func (t *Thread) callValue(fn, results int) {
+func (t *Thread) callValue(fn, results int) { t.callFromGo(fn, results, t.depth == 0) }
+
+// callFromGo is callValue. callback says that the host calls this function again and again.
+func (t *Thread) callFromGo(fn, results int, callback bool) {
 	s := t.s
+	t.showCalls()
 	s.nC++
 	if s.nC >= maxCLevels {
 		t.cStackOverflow()
 	}
-	held := s.nativeStart - s.bytes
+	held, level := s.nativeStart-s.bytes, t.depth
 	s.nativeHeld += held
-	if v := t.stack[fn]; v.n == tagNative && v.native().special == specialNone {
+	switch v := t.stack[fn]; {
+	case v.n == tagFunction:
+		f := v.closure()
+		t.enterLua(f, fn, t.top-fn-1, results, callFresh)
+		switch {
+		case callback && f.p.class&s.compiles != 0 && t.runCallback(f):
+		case f.p.leaf: // it cannot start a pcall, so there is no error to catch
+			t.run()
+		default:
+			t.execute(level, noFunction, results)
+		}
+	case v.n == tagNative && v.native().special == specialNone:
 		t.callNative(v.native(), fn, t.top-fn-1, results, callFresh)
-	} else if v.n == tagFunction && v.closure().p.leaf { // it cannot start a pcall, so there is no error to catch
-		t.enterLua(v.closure(), fn, t.top-fn-1, results, callFresh)
-		t.run()
-	} else {
-		t.execute(fn, results)
+	default:
+		t.execute(level, fn, results)
 	}
+	s.closeViews()
 	s.nativeHeld -= held
 	s.nativeStart = s.bytes + held
 	s.nC--
@@ -49,10 +62,11 @@ func (t *Thread) cStackOverflow() {
 	}
 }
 
-// execute calls the function at fn and runs until it returns. Errors that a pcall inside catches are handled
-// here. Others pass through.
-func (t *Thread) execute(fn, results int) {
-	level := t.depth
+const noFunction = -1
+
+// execute calls the function at fn, unless one has been entered, and runs until the call stack is back at that level. Errors that a pcall
+// inside catches are handled here. Others pass through.
+func (t *Thread) execute(level, fn, results int) {
 	done := t.start(level, fn, results)
 	for !done {
 		done = t.resumeRun(level)
@@ -61,12 +75,9 @@ func (t *Thread) execute(fn, results int) {
 
 func (t *Thread) start(level, fn, results int) (done bool) {
 	defer t.catch(level, &done)
-	if v := t.stack[fn]; v.n == tagFunction {
-		t.enterLua(v.closure(), fn, t.top-fn-1, results, callFresh)
-	} else if !t.precall(fn, t.top-fn-1, results, callFresh) {
-		return true
+	if fn == noFunction || t.precall(fn, t.top-fn-1, results, callFresh) {
+		t.run()
 	}
-	t.run()
 	return true
 }
 
@@ -266,9 +277,7 @@ func (t *Thread) callNative(f *native, fn, n, results int, flags uint8) {
 	t.pushCall(fn, base, results, flags)
 	t.top = base + n
 	t.call.base, t.call.n = base, n
-	t.s.nativeStart = t.s.bytes
-	nres := f.fn(&t.call)
-	t.s.closeViews()
+	nres := t.s.runNative(f, &t.call)
 	t.postCall(t.top-nres, nres)
 }
 
@@ -279,27 +288,6 @@ func (t *Thread) callFromLua(f *Value, i uint64) {
 	} else {
 		t.opCall(i)
 	}
-}
-
-// opNative is callNative for the call instruction i in the frame ci. The slice has steps left, and the call stack has room.
-//
-//go:noinline
-func (t *Thread) opNative(f *native, ci *callInfo, i uint64) {
-	fn := ci.base + int(operandA(i)/uint64(valueSize))
-	top := fn + int(operandB(i))
-	if operandB(i) == 0 {
-		top = t.top
-	}
-	t.reserveTo(top + nativeSlots)
-	t.depth++
-	ci = (*callInfo)(unsafe.Add(unsafe.Pointer(ci), unsafe.Sizeof(callInfo{})))
-	ci.cl, ci.fn, ci.base, ci.results, ci.tailCalls, ci.flags = nil, fn, fn+1, int32(operandC(i))-1, 0, 0
-	t.top, t.call.base, t.call.n = top, fn+1, top-fn-1
-	t.s.nativeStart = t.s.bytes
-	n := f.fn(&t.call)
-	t.s.closeViews()
-	t.depth--
-	t.moveResults(fn, t.top-n, n, int(operandC(i))-1)
 }
 
 // moveResults moves n values from first down to dst, and adjusts them to the number that the caller wants, which may be multipleResults.

@@ -1,7 +1,7 @@
 package lua
 
-// Running compiled loops. The interpreter enters machine code at a backward jump. When that exits, Go carries out the one instruction
-// that it could not, and enters it again. Only if that is impossible does the interpreter continue, up to the next backward jump.
+// Running machine code. When it exits, Go carries out the one instruction that it could not, and enters it again. Only if that is
+// impossible does the interpreter continue, up to the next backward jump.
 
 import (
 	"unsafe"
@@ -9,172 +9,100 @@ import (
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
-// A loop is compiled after hotLoop iterations. It then earns credit for the instructions that run as machine code, and pays for each
-// exit. Without credit it returns to the interpreter, until it has run there for long. BenchmarkLoopsThatExit gets worse without that.
-const (
-	hotLoop     = 60
-	exitCost    = 20 // in interpreted instructions
-	stepWork    = 6  // about how many instructions there are for each step
-	firstCredit = 4000
-	retryCredit = 200
-	maxCredit   = 100_000
-)
-
-// loops is the state of a prototype's loops in one State.
-type loops struct {
-	owner   *compiler
-	program *jit.Program
-	list    []*loop
-}
-
-type loop struct {
-	header     int
-	iterations int
-	entry      jit.Entry
-	credit     int
-	abandoned  bool
-
-	// The most frequent exit, by majority vote.
-	blamed   *jit.Exit
-	blamedIn *Proto
-	votes    int
-}
-
-func (all *loops) find(header int) *loop {
-	if all != nil {
-		for _, l := range all.list {
-			if l.header == header {
-				return l
-			}
-		}
-	}
-	return nil
-}
-
-// nextPC returns the index of the instruction that runs next.
-func (ci *callInfo) nextPC() int {
-	return int(uintptr(ci.pc)-uintptr(ci.cl.p.codeStart())) / instructionSize
-}
-
-// backEdge follows the backward jump i if the slice has ended, or the jump is watched. It can raise a Lua error.
-//
-//go:noinline
-func (t *Thread) backEdge(i uint64) {
-	s := t.s
-	if s.steps <= 0 {
-		s.loopSliceEnds()
-	}
-	p, header := t.ci[t.depth].cl.p, t.ci[t.depth].nextPC()
-	if p.class&s.compiles == 0 || s.hook != nil || jit.Paused() || t.depth >= maxCallDepth-2-jit.MaxDepth {
-		return
-	}
-	pc := header - operandWide(i) - 1
-	if p.loops == nil || p.loops.owner != s.compiler {
-		if s.excluded(p) != "" {
-			p.watch(pc, CompileNothing)
-			return
-		}
-		p.loops = &loops{owner: s.compiler}
-	}
-	l := p.loops.find(header)
-	if l == nil {
-		l = &loop{header: header, credit: firstCredit}
-		p.loops.list = append(p.loops.list, l)
-	}
-	if uint8(i>>8) == 0 { // a slice has ended in an abandoned loop
-		l.iterations += s.budget.Slice
-		if l.iterations < DefaultSlice {
-			return
-		}
-		l.credit, l.iterations = retryCredit, hotLoop
-		p.watch(pc, p.class)
-	}
-	if !l.entry.Valid() {
-		l.iterations++
-		if l.iterations < hotLoop && !s.compiler.eager {
-			return
-		}
-		t.compileLoop(p, l)
-	}
-	if l.entry.Valid() && l.credit >= 0 {
-		t.runCompiled(p.loops.program, l)
-	}
-	if !l.entry.Valid() || l.credit < 0 {
-		p.watch(pc, CompileNothing)
-		if !l.abandoned {
-			s.compiler.abandoned++
-		}
-		l.abandoned = true
-	} else if l.credit > firstCredit {
-		l.abandoned = false
-	}
-}
-
-// machine sets m to the state of the function at that depth.
-func (t *Thread) machine(m *jit.Machine, depth int) *jit.Machine {
+// machine returns the state of the function at that depth, for the compiler.
+func (t *Thread) machine(depth int) *jit.Machine {
 	ci := &t.ci[depth]
-	m.Stack, m.Closure, m.CallRoom = mirrors(t.stack[ci.base:t.soft]), (*jit.Closure)(unsafe.Pointer(ci.cl)), len(t.ci)-1-depth
-	m.Stamp, m.StampMask = uint64(t.s.stamp), uint64(t.s.stampMask)
-	return m
+	return &jit.Machine{Stack: mirrors(t.stack[ci.base:t.soft]), Closure: (*jit.Closure)(unsafe.Pointer(ci.cl))}
 }
 
-func (t *Thread) compileLoop(p *Proto, l *loop) {
-	if p.loops.program == nil && !t.s.compiler.Full() {
-		p.loops.program = t.s.compiler.NewProgram(t.s.describe(p))
-	}
-	if program := p.loops.program; program != nil {
-		l.entry = program.Entry(jit.Position{Frame: program.Root, PC: l.header}, t.machine(new(jit.Machine), t.depth))
-		t.s.pause() // compiling draws no steps, but the host must see its time
-	}
-}
-
-// runCompiled runs a loop of the current function for as long as it can. It may return inside a function that the loop has called.
-func (t *Thread) runCompiled(program *jit.Program, l *loop) {
+// runCompiled runs the current function from a hot spot for as long as it can, and reports whether it has returned. Otherwise it may stop
+// inside a function that it has called.
+func (t *Thread) runCompiled(program *jit.Program, h *hotSpot) (returned bool) {
 	s, root := t.s, t.depth
-	var m jit.Machine
-	for entry := l.entry; l.credit >= 0; {
-		steps := s.steps
-		e := program.Run(entry, t.machine(&m, root), &s.steps)
+	base, f := t.ci[root].base, (*jit.Closure)(unsafe.Pointer(t.ci[root].cl))
+	t.spreadTo(base + program.Slots)
+	var next jit.Position // where entry is; zero while the call stack says so
+	for entry := h.entry; entry.Valid() && h.credit >= 0; {
+		stack, steps := register(unsafe.Pointer(unsafe.SliceData(t.stack)), base), s.steps
+		program.Prepare(f, t.soft-base, len(t.ci)-1-root, uint64(s.stamp), uint64(s.stampMask))
+		e := program.Run(entry, (*jit.Value)(unsafe.Pointer(stack)), &s.steps)
 		if e == nil {
-			return
+			break
 		}
-		t.restoreCalls(root, e.Position)
 		if !s.compiler.eager {
-			work := e.Work
-			if s.steps < steps {
-				work = max(work, int(entry.Work), stepWork*int(steps-s.steps))
+			h.credit = min(h.credit+max(e.Work-int(entry.Done), stepWork*int(steps-s.steps))-quickCost, maxCredit)
+		}
+		next, entry = e.Position, jit.Entry{}
+		switch {
+		case e.Kind == jit.Returns:
+			t.returnFromRoot(base+e.Slot, e.Count)
+			return true
+		case e.Kind == jit.Finished:
+		case e.Hot() && t.extend(program, e):
+			return false
+		case e.Kind >= jit.Reads && e.Kind <= jit.Writes && s.mendView(register(unsafe.Pointer(stack), e.Slot).userdata(), e.Kind):
+			entry = e.Retry
+		default:
+			if next = t.stepOver(h, e, base); next.Frame == nil {
+				return false
 			}
-			l.credit = min(l.credit+work-exitCost, maxCredit)
+			if entry = e.Continued(next.PC, next.Top); !entry.Valid() {
+				entry = t.continueAt(program, e, next)
+			}
 		}
-		if e.Finished {
-			return
-		}
-		if e.Hot() {
-			program.Extend(e, t.machine(new(jit.Machine), root))
-			s.pause()
-		}
-		l.blame(e, t.ci[t.depth].cl.p)
-		next, ok := t.stepOver(e, root)
-		if !ok || t.ci[root].cl.p.class&s.compiles == 0 {
-			return
-		}
-		if next != e.Next {
-			e.Next, e.NextEntry = next, program.Entry(next, t.machine(new(jit.Machine), root))
-		}
-		entry = e.NextEntry
+	}
+	if next.Frame != nil {
+		t.restoreCalls(root, next)
+	}
+	return false
+}
+
+// spreadTo lets calls use the registers below end, if that needs no memory. Machine code cannot do that by itself.
+func (t *Thread) spreadTo(end int) {
+	for t.soft < end && 2*t.soft+stackSlack <= len(t.stack) {
+		t.soft *= 2
 	}
 }
 
-func (l *loop) blame(e *jit.Exit, p *Proto) {
-	switch {
-	case e.Reason == "":
-	case e == l.blamed:
-		l.votes++
-	case l.votes > 0:
-		l.votes--
-	default:
-		l.blamed, l.blamedIn = e, p
+// returnFromRoot ends the function that machine code has entered, with n results from stack index first on.
+func (t *Thread) returnFromRoot(first, n int) {
+	ci := &t.ci[t.depth]
+	if t.open != nil {
+		t.closeUpvalues(ci.base)
 	}
+	t.depth--
+	t.moveResults(ci.fn, first, n, int(ci.results))
+}
+
+// extend tries to compile the path that follows an exit. If it has, the interpreter continues there once more.
+func (t *Thread) extend(program *jit.Program, e *jit.Exit) bool {
+	root := t.depth
+	if !program.Extend(e, t.machine(root)) {
+		return false
+	}
+	t.restoreCalls(root, e.Position)
+	t.s.pause()
+	return true
+}
+
+// continueAt compiles the code at the position that follows an exit.
+func (t *Thread) continueAt(program *jit.Program, e *jit.Exit, at jit.Position) jit.Entry {
+	root := t.depth
+	entry := program.Continue(e, at.PC, at.Top, t.machine(root))
+	if entry.Valid() {
+		t.restoreCalls(root, at)
+		t.s.pause()
+		t.depth = root
+	}
+	return entry
+}
+
+// mendView opens a view or allows writes to it, and reports whether that has changed anything. It raises no error.
+func (s *State) mendView(u *userdata, kind jit.ExitKind) bool {
+	if kind == jit.Writes {
+		return s.allowWrites(u)
+	}
+	return u.view.Len == 0 && s.openView(u).Len > 0
 }
 
 // restoreCalls puts the inlined calls on the call stack, as the interpreter would have them at that position.
@@ -187,33 +115,82 @@ func (t *Thread) restoreCalls(root int, at jit.Position) {
 	for f := at.Frame; f != nil; f, pc = f.Caller, f.CallPC+1 {
 		ci := &t.ci[root+f.Depth]
 		if f.Caller != nil {
-			ci.fn, ci.base = base+f.Base-1, base+f.Base
-			ci.cl, ci.results, ci.tailCalls, ci.flags = t.stack[ci.fn].closure(), int32(f.Results), int32(f.TailCalls), 0
+			ci.fn, ci.base, ci.results, ci.flags = base+f.Base-1, base+f.Base, int32(f.Results), 0
+		}
+		if f.Caller != nil || f.TailCalls > 0 {
+			ci.cl, ci.tailCalls = t.stack[ci.fn].closure(), int32(f.TailCalls)
 		}
 		ci.pc = jumpBy(ci.cl.p.codeStart(), pc)
 	}
 }
 
-// stepOver does what machine code has left to Go, and returns where that can continue. If ok is false, the interpreter must.
-func (t *Thread) stepOver(e *jit.Exit, root int) (next jit.Position, ok bool) {
-	if e.SliceEnds {
+// stepOver does what machine code has left to Go, and returns where that can continue. If the position has no frame, the interpreter
+// must continue, and the call stack is complete. base is that of the entered function.
+func (t *Thread) stepOver(h *hotSpot, e *jit.Exit, base int) (next jit.Position) {
+	s, root := t.s, t.depth
+	h.blame(e)
+	next = jit.Position{Frame: e.Frame, PC: e.PC + 1}
+	if e.Kind == jit.Calls && t.callQuickly(e, base+e.Slot) {
+		if e.Wanted < 0 {
+			next.Top = t.top - base
+		}
+	} else {
+		if !s.compiler.eager {
+			h.credit -= exitCost - quickCost
+		}
+		if next = t.stepSlowly(e); next.Frame == nil {
+			return next
+		}
+	}
+	if t.depth = root; t.ci[root].cl.p.class&s.compiles == 0 { // the setting has changed during a suspension
+		t.restoreCalls(root, next)
+		return jit.Position{}
+	}
+	return next
+}
+
+// callQuickly carries out the call of an exit without any frames, if the function at fn is a native and the call needs no room or slice.
+func (t *Thread) callQuickly(e *jit.Exit, fn int) bool {
+	s, f, top := t.s, register(unsafe.Pointer(unsafe.SliceData(t.stack)), fn), fn+1+e.Count
+	if f.n != tagNative || f.native().special != specialNone || s.steps <= 1 || top+nativeSlots > t.soft ||
+		t.depth+e.Frame.Depth+1 >= len(t.ci) {
+		return false
+	}
+	s.steps--
+	t.call.exit = e
+	if f.native().intrinsic != jit.NoIntrinsic && e.Wanted <= 1 && s.intrinsic(f, e.Count, e.Wanted) {
+		t.top = fn + 1
+	} else {
+		t.callFrameless(t.stack[fn].native(), fn, top, e.Wanted)
+	}
+	t.call.exit = nil
+	return true
+}
+
+// stepSlowly is stepOver with a complete call stack.
+func (t *Thread) stepSlowly(e *jit.Exit) (next jit.Position) {
+	base := t.ci[t.depth].base
+	t.restoreCalls(t.depth, e.Position)
+	if e.Kind == jit.SliceEnds {
 		if t.s.steps <= 0 {
 			t.s.loopSliceEnds()
 		}
-		return e.Position, true
+		return e.Position
 	}
 	depth := t.depth
 	i := *(*uint64)(t.ci[depth].pc)
 	t.ci[depth].pc = jumpBy(t.ci[depth].pc, 1)
 	if !t.step(i) {
 		t.again()
-		return next, false
+		return next
 	}
-	next = jit.Position{Frame: e.Frame, PC: t.ci[depth].nextPC()}
+	if t.depth == depth {
+		next = jit.Position{Frame: e.Frame, PC: t.ci[depth].nextPC()}
+	}
 	if (uint8(i) == fastCall || uint8(i) == fastTailCall) && operandC(i) == 0 {
-		next.Top = t.top - t.ci[root].base
+		next.Top = t.top - base
 	}
-	return next, t.depth == depth
+	return next
 }
 
 // step carries out an instruction by the interpreter's own slow paths. It declines those that Thread.run implements itself.
@@ -240,6 +217,16 @@ func (t *Thread) step(i uint64) bool {
 		return t.stepCall(at(base, operandA(i)), i)
 	case fastGetGlobal, fastGetInt, fastLen, fastPow, fastSlow, fastCompare, fastEq, fastEqK, fastLt, fastLe:
 		t.slow()
+	case fastAdd, fastAddK, fastSub, fastSubK, fastSubKR, fastMul, fastMulK, fastDiv, fastDivK, fastDivKR, fastMod, fastModK,
+		fastLtRK, fastLtKR, fastLeRK, fastLeKR:
+		if t.hasNumbers() { // the slow path may return another NaN
+			return false
+		}
+		t.slow()
+	case fastClosure:
+		t.opClosure(i)
+	case fastClose:
+		t.closeUpvalues(t.registerIndex(operandA(i)))
 	case fastSetUpval:
 		t.opSetUpvalue(i)
 	case fastSelf:
@@ -258,18 +245,21 @@ func (t *Thread) step(i uint64) bool {
 	return true
 }
 
+// hasNumbers reports whether both operands of the running arithmetic or comparison are numbers.
+func (t *Thread) hasNumbers() bool {
+	p := t.ci[t.depth].cl.p
+	i := p.code[t.currentPC(t.depth)]
+	return t.operand(p, i.b()).IsNumber() && t.operand(p, i.c()).IsNumber()
+}
+
 func (t *Thread) stepCall(f *Value, i uint64) bool {
 	if f.n != tagNative || f.native().special != specialNone {
 		return false
 	}
-	t.s.steps--
-	if !t.hasIntrinsic(f, i) {
+	if t.s.steps--; t.hasIntrinsic(f, i) {
+		t.opIntrinsic(f, i)
+	} else {
 		t.callFromLua(f, i)
-		return true
 	}
-	if first := at(unsafe.Pointer(f), uint64(valueSize)); f.native().intrinsic >= jit.Get && first.n == tagUserdata {
-		t.s.openView(first.userdata())
-	}
-	t.opIntrinsic(f, i)
 	return true
 }

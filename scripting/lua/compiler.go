@@ -1,6 +1,6 @@
 package lua
 
-// The host's view of the loop compiler (scripting/internal/jit), and the compiler's view of prototypes. compiled.go runs the code.
+// The host's view of the compiler (scripting/internal/jit), and the compiler's view of prototypes. compiled.go runs the code.
 
 import (
 	"sync/atomic"
@@ -9,7 +9,7 @@ import (
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
-// Compile says whose hot loops are compiled to machine code.
+// Compile says whose hot loops and callbacks are compiled to machine code.
 type Compile uint8
 
 // The choices. A backward jump has one of these bits in its aux field while the compiler is interested in it.
@@ -20,12 +20,12 @@ const (
 	CompileEverything         = CompileLibraries | compileScripts
 )
 
-// compiler is a State's loop compiler.
+// compiler is a State's compiler.
 type compiler struct {
 	jit.Compiler
 	wanted      Compile
 	unavailable string
-	eager       bool // compile every loop at once, and never give up
+	eager       bool // compile everything at once, and never give up
 	abandoned   int64
 }
 
@@ -39,14 +39,18 @@ func newCompiler(s *State) *compiler {
 			}
 			return nil
 		},
-		Length:   func(t *jit.Table) int { return (*Table)(unsafe.Pointer(t)).Len() },
+		Length: func(t *jit.Table) int { return (*Table)(unsafe.Pointer(t)).Len() },
+		Constant: func(t *jit.Table, key jit.Value) (jit.Value, bool) {
+			return folded(s.constantField((*Table)(unsafe.Pointer(t)), Value{key.P, key.N}))
+		},
+		ConstantUpvalue: func(f *jit.Closure, n int) (jit.Value, bool) {
+			return folded((*closure)(unsafe.Pointer(f)).constantUpvalue(n))
+		},
+		Strings: (*jit.Table)(unsafe.Pointer(s.stringIndex)), Journal: &s.journal,
 		Open:     func(u *jit.Userdata) { s.openView((*userdata)(unsafe.Pointer(u))) },
 		TypeName: func(v jit.Value) jit.Value { return s.typeNames[Value{v.P, v.N}.Kind()].mirror() },
 		Index:    s.events[eventIndex].value().mirror(), NoNode: unsafe.Pointer(&noNode),
 		Limit: jit.DefaultLimit, Used: new(atomic.Int64),
-	}
-	for i, name := range []string{"math", "bit", "string"} {
-		c.Libraries[i] = (*jit.Table)(s.Global(name).p)
 	}
 	return c
 }
@@ -87,11 +91,11 @@ func CompilerObstacle() string {
 	return ""
 }
 
-// CompilerInfo describes the loop compiler of a State.
+// CompilerInfo describes the compiler of a State.
 type CompilerInfo struct {
 	// Status is active, off, memory_full, unsupported_platform, untested_go_version or executable_memory_denied.
 	Status string
-	// Bytes of code and its metadata; compiled paths; loops that went back to the interpreter; compilations that failed.
+	// Bytes of code and its metadata; compiled paths; loops and callbacks that went back to the interpreter; compilations that failed.
 	Bytes, Traces, Abandoned, Failures int64
 }
 
@@ -158,7 +162,7 @@ func (s *State) describe(p *Proto) *jit.Function {
 	if p.decoded != nil {
 		return p.decoded
 	}
-	f := &jit.Function{Code: make([]jit.Instruction, len(p.code)), Constants: mirrors(p.k), Params: int(p.numParams),
+	f := &jit.Function{Proto: unsafe.Pointer(p), Code: make([]jit.Instruction, len(p.code)), Constants: mirrors(p.k), Params: int(p.numParams),
 		MaxStack: int(p.maxStack), Inlinable: p.vararg == 0 && len(p.protos) == 0}
 	for pc := range f.Code {
 		f.Code[pc].Op = jit.Operand
@@ -171,11 +175,12 @@ func (s *State) describe(p *Proto) *jit.Function {
 			f.Code[pc+1] = jit.Instruction{Op: jit.TForTest, A: i.a(), B: pc + 2 + p.code[pc+1].sbx()}
 		case isTest(i.op()):
 			f.Code[pc+1] = decode(p.code[pc+1], pc+1)
-		case i.op() == opClosure:
-			for _, up := range p.code[pc+1:][:p.protos[i.bx()].numUpvalues] {
-				if up.op() == opMove {
-					f.Captured.Add(up.b(), up.b())
-				}
+		}
+	}
+	for _, captures := range p.closures {
+		for _, up := range captures {
+			if up.op() == opMove {
+				f.Captured.Add(up.b(), up.b())
 			}
 		}
 	}
@@ -197,65 +202,4 @@ func decode(i instruction, pc int) jit.Instruction {
 		d.B = pc + 1 + i.sbx()
 	}
 	return d
-}
-
-// A Loop says how a loop of the source runs.
-type Loop struct {
-	Line     int
-	Compiled bool
-	// Reason says why the loop is interpreted or, if it is compiled, what still returns to Go most often. It may be empty.
-	Reason string
-	// ReasonLine is the line that Reason is about, or 0.
-	ReasonLine int
-}
-
-// Loops describes the loops of p and of the functions in it.
-func (s *State) Loops(p *Proto) (list []Loop) {
-	byHeader := map[int]int{}
-	for pc, header := range p.backEdges {
-		l := s.describeLoop(p, pc, header)
-		if i, ok := byHeader[header]; !ok {
-			byHeader[header], list = len(list), append(list, l)
-		} else if l.Compiled || list[i].Reason == notHot {
-			list[i] = l
-		}
-	}
-	for _, q := range p.protos {
-		list = append(list, s.Loops(q)...)
-	}
-	return list
-}
-
-const notHot = "it has not run often enough"
-
-func (s *State) describeLoop(p *Proto, pc, header int) Loop {
-	d := Loop{Line: min(p.row(pc), p.row(header)), Reason: s.excluded(p)}
-	if d.Reason != "" {
-		return d
-	}
-	l := p.loops.find(header)
-	d.Compiled = p.decoded != nil && p.decoded.Compiled(pc) && (l == nil || !l.abandoned)
-	switch {
-	case l != nil && p.loops.program != nil && p.loops.program.Stopped != "":
-		d.Reason = p.loops.program.Stopped
-	case l != nil && l.blamed != nil && l.blamed.Reason != "" && (!d.Compiled || l.votes > hotLoop && within(l.blamed, header, pc)):
-		d.Reason, d.ReasonLine = l.blamed.Reason, l.blamedIn.row(l.blamed.PC)
-	case d.Compiled:
-	case l == nil || !l.entry.Valid() && !l.abandoned:
-		d.Reason = notHot
-	case !l.entry.Valid():
-		d.Reason = "there is no memory for more machine code"
-	default:
-		d.Reason = "it ends after too few iterations"
-	}
-	return d
-}
-
-// within reports whether an exit lies in a range of the entered function, or in a call from there.
-func within(e *jit.Exit, first, last int) bool {
-	pc := e.PC
-	for f := e.Frame; f.Caller != nil; f = f.Caller {
-		pc = f.CallPC
-	}
-	return pc >= first && pc <= last
 }

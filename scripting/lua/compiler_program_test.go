@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// loopPrelude declares what the programs work on. The host's array() and buffer() are in compiler_test.go.
+// loopPrelude declares what the programs work on. The host's functions are in compiler_host_test.go.
 const loopPrelude = `local band, bxor, floor, min, byte = bit.band, bit.bxor, math.floor, math.min, string.byte
 local class = {z = 7, get = function(self, k) return self.x + k end}
 class.__index = class
@@ -19,7 +19,10 @@ local mixed = {1, 'a', false, 2.5, T, true, 'b' .. 'b', floor, '12', O, int64.ne
 local odd = {0, -1 * 0, 1 / 0, -1 / 0, 0 / 0, -(0 / 0), 2^53, -2^52, 2^52 - 1, 2^51 + 1, 2^31, -2^31, 2^63, 1e-310, 0.5, -2.5}
 odd[2] = -odd[1]
 local S, A, B, F, buf = 'hello, world', array(%d, 8), array(%d, 8), array(%d, 8), buffer(24)
-local u1, u2, sum = 1, 2.5, 0
+local layout, fixed = {x = 0, y = 8, z = 16}, freeze{x = 4, y = 0.5, z = -2, 6, 7, name = 'a', list = {1, 2}}
+local V, W, short = value(24, layout, buf, buffer(32)), value(24, {z = 0, x = 8, y = 16}, buffer(40), buf), value(16, layout)
+local handles = {V, W, short, A, buf, buffer(23), buffer(9), newproxy()}
+local u1, u2, sum, seven, half = 1, 2.5, 0, 7, 0.5
 local function see(v) sum = digest(sum, v) end
 `
 
@@ -33,11 +36,15 @@ type loopWriter struct {
 
 func randomLoops(r *rand.Rand) string {
 	w := &loopWriter{Rand: r, numbers: []string{"u1", "u2"}, risk: 10 << r.IntN(7)}
+	whole := r.IntN(2) == 0 // the host calls main, whose upvalues are closed by then
+	if whole {
+		w.WriteString("local main, report = (function() ")
+	}
 	fmt.Fprintf(w, loopPrelude, r.IntN(4), r.IntN(4), 4+r.IntN(2))
 	for range r.IntN(4) {
 		w.function()
 	}
-	w.WriteString("local function main(round, ...)\n")
+	w.WriteString("local function main(" + w.pick("round", "round", "round, ...") + ")\n")
 	w.numbers = append(w.numbers, "round")
 	for range 1 + r.IntN(14) {
 		w.declare(&w.numbers, "{number}")
@@ -47,10 +54,21 @@ func randomLoops(r *rand.Rand) string {
 		w.function()
 	}
 	w.budget = 3 + r.IntN(25)
+	const report = "emit(u1, u2, sum) for _, t in ipairs({T, U, H, O, P, M}) do for k, v in pairs(t) do emit(k, v) end end"
+	results := "return " + strings.Join(append(w.numbers, w.others...), ", ") + " end"
+	if whole {
+		for range r.IntN(3) {
+			w.line("do")
+			w.block("end")
+			w.budget += 3
+		}
+		w.line(w.pick(results, results, "return {function}({var}, {number}) end", "return {number} end", "end"))
+		w.line("return main, function() " + report + " end end)() for round = 1, 40 do emit(pcall(callback, main, round)) end report()")
+		return w.String()
+	}
 	w.loop()
-	w.line("return " + strings.Join(append(w.numbers, w.others...), ", ") + " end")
-	w.line(`for round = 1, 5 do emit(` + w.pick("pcall(main, round)", "coroutine.resume(coroutine.create(main), round, 2)") + `) end
-emit(u1, u2, sum) for _, t in ipairs({T, U, H, O, P, M}) do for k, v in pairs(t) do emit(k, v) end end`)
+	w.line(results)
+	w.line("for round = 1, 5 do emit(" + w.pick("pcall(main, round)", "coroutine.resume(coroutine.create(main), round, 2)") + ") end " + report)
 	return w.String()
 }
 
@@ -94,7 +112,30 @@ func (w *loopWriter) rule(symbol string, depth int) string {
 	case "table":
 		return w.pick("T", "T", "U", "U", "H", "M", "({var} % 2 == 0 and T or H)")
 	case "object":
+		if risky {
+			return "handles[{index}]"
+		}
 		return w.pick("O", "P", "({var} % 2 == 0 and O or P)")
+	case "value":
+		if risky {
+			return "handles[{index}]"
+		}
+		return w.pick("V", "W", "({var} % 2 == 0 and V or W)")
+	case "buffer":
+		if risky {
+			return w.pick("handles[{index}]", "V:buffer({index} - 2)", "V.buffer")
+		}
+		return w.pick("buf", "buf", "{value}:buffer(1)", "{value}:buffer(band({var}, 2) + 1)")
+	case "half":
+		if risky {
+			return w.pick("{number}", "2^32 - band({var}, 1)", "band({var}, 1) - 1")
+		}
+		return w.pick("{index}", "2^32 - {index}", "5")
+	case "text":
+		if risky {
+			return "{any}"
+		}
+		return w.pick("S", "mixed[13]", "fixed.name", "''")
 	case "array":
 		return w.pick("A", "B", "F", "({var} % 3 == 0 and A or F)")
 	case "index":
@@ -109,7 +150,8 @@ func (w *loopWriter) rule(symbol string, depth int) string {
 			"({test})", "type({other})", "({other} or {var})", "({other} and S)")
 	case "test":
 		return w.pick("{number} < {number}", "{var} <= {number}", "{var} > {var}", "{number} == {number}", "{var} % 3 ~= 0", "{other}",
-			"{any} == {any}", "not ({var} >= 3)", "{var} < 5 and {var} > 1", "{other} or {var} % 2 == 0", "type({any}) == 'number'")
+			"{any} == {any}", "not ({var} >= 3)", "{var} < 5 and {var} > 1", "{other} or {var} % 2 == 0", "type({any}) == 'number'",
+			"{buffer}:has({index} * 3, {index} * 30"+w.pick("", "", ", {other}")+")", "{buffer}:has({index} - 2, {index} - 1)")
 	case "number":
 		return w.number(depth, risky)
 	}
@@ -126,9 +168,13 @@ func (w *loopWriter) number(depth int, risky bool) string {
 		return "{var}"
 	case n < 13:
 		return "({number} " + w.pick("+", "+", "-", "-", "*", "*", "%", "/") + " {number})"
-	case n < 16:
+	case n < 14:
+		return w.pick("{value}."+w.pick("x", "y", "z"), "{value}.x", "{buffer}:size()", "hash32({text}, {half})", "hash64({text}, {half}, {half})",
+			"select(2, hash64({text}, 1, {half}))", "fixed."+w.pick("x", "y", "z"), "fixed[2]", "fixed.list[1]", "seven", "half", "where()",
+			"check({var}, 'no')", "check({test} and 1 or {other} and 2)", "({var} + '1')", "tonumber(int64.new(3) + {index})")
+	case n < 17:
 		return w.pick("(tonumber({table}[{key}] or 0) or 1)", "T[{index}]", "{array}[{index}]", "{object}."+w.pick("x", "y", "z"), "#{table}",
-			"#S", "#{array}", "byte(S, {index})", "S:byte({index})", "buf:"+w.accessor()+"(8 + {index})", "{function}({number}, {number})",
+			"#S", "#{array}", "byte(S, {index})", "S:byte({index})", "{buffer}:"+w.accessor()+"(8 + {index})", "{function}({number}, {number})",
 			"{function}({var}, {function}({var}, 1))", "{object}:get({var})")
 	}
 	return w.pick("(-{var})", "{var}^2", "2^({var} % 60)", "({number} % 7)", "({number} % 16)", "floor({number} / 2)",
@@ -200,9 +246,10 @@ func (w *loopWriter) statement() {
 	case n < 21:
 		w.line("do " + w.pick("T[{index}] = {number}", "U[{key}] = {any}", "H[{key}] = {any}", "M[{key}] = {var}", "U[#U + 1] = {number}",
 			"U[#U] = nil", "{object}.x = {number}", "O.z = {var} % 2 == 0 and 1 or nil", "{array}[{index}] = band({number}, 255)",
-			"F[{index}] = {number}", "{array}[{index}] = {index} * 30", "buf:set_"+w.accessor()+"(8 + {index}, {index} * 30)") + " end")
+			"F[{index}] = {number}", "{array}[{index}] = {index} * 30", "{buffer}:set_"+w.accessor()+"(8 + {index}, {index} * 30)",
+			"{value}."+w.pick("x", "y", "z")+" = {number}", "for i = 1, 50 do {array}[i % 8 + 1] = i V.y = i end") + " end")
 	default:
 		w.line(w.pick("see({any})", "see({number})", "relocate()", "{other} = { {var}, {function}(1, 2) }", "see({var} .. '')",
-			"U.f = function() return {var} end see(U.f())", "{var} = select('#', unpack(T, 1, band({var}, 3)))"))
+			"U.f = function() return {var} end see(U.f())", "{var} = select('#', unpack(T, 1, band({var}, 3)))", "{var}, {var} = hash64({text}, {half}, 1)"))
 	}
 }

@@ -2,10 +2,8 @@
 package lua
 
 import (
-	"errors"
 	"flag"
 	"fmt"
-	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"reflect"
@@ -40,146 +38,6 @@ func compilingState(mode Compile, eager bool) *State {
 	return s
 }
 
-// pagedBytes imitates a module's stored bytes. They can move, and their last two bytes mark the halves that were written.
-type pagedBytes struct {
-	element   jit.Element
-	n, stride int
-	bytes     []byte
-}
-
-func (b *pagedBytes) View(v *jit.View, written int) {
-	*v = jit.View{Element: b.element, Base: unsafe.Pointer(&b.bytes[0]), Len: b.n, Stride: b.stride}
-	if written >= 0 {
-		page := b.n / 2
-		v.First, v.Writable = written/page*page, page
-	}
-}
-
-type pagedBuffer struct{ *pagedBytes }
-
-func (b pagedBuffer) Peek() []byte { return b.bytes[:b.n] }
-
-func (b pagedBuffer) Poke(at, n int) []byte {
-	if at+n > b.n {
-		return nil
-	}
-	b.logWrite(at)
-	b.logWrite(at + n - 1)
-	return b.bytes[at : at+n]
-}
-
-func (b *pagedBytes) logWrite(i int) { b.bytes[len(b.bytes)-1-i/(b.n/2)] = 1 }
-
-type pagedArray struct{ *pagedBytes }
-
-func (a pagedArray) Element(int) (Value, bool) { return Nil, false }
-
-func (a pagedArray) SetElement(i int, v Value) bool {
-	if i < 1 || i > a.n || !v.IsNumber() || !a.element.Holds(v.Number()) {
-		return false
-	}
-	a.logWrite(i - 1)
-	a.element.Store(unsafe.Pointer(&a.bytes[(i-1)*a.stride]), v.Number())
-	return true
-}
-
-// A loopHost runs generated programs, and records everything that they can observe or change.
-type loopHost struct {
-	*State
-	log     strings.Builder
-	objects []*pagedBytes
-}
-
-func exactText(v Value) string {
-	switch {
-	case v.IsString():
-		return v.Str()
-	case v.IsInt64():
-		return fmt.Sprint(v.Int64(), "L")
-	}
-	return fmt.Sprintf("%x", v.n)
-}
-
-func newLoopHost(mode Compile, eager bool) *loopHost {
-	h := &loopHost{State: compilingState(mode, eager)}
-	h.SetGlobal("int64", h.OpenInt64().value())
-	methods := h.NewTable(0, 0)
-	for i, name := range []string{"u8", "u16", "u32", "i32", "f32", "f64"} {
-		access := func(c *Call) int {
-			u, at := c.Arg(1).userdata(), c.CheckInt32(2)
-			if at >= 0 && c.N() == 3 && h.poke(u, jit.Element(i), at, c.CheckNumber(3)) {
-				return 0
-			}
-			x, ok := h.peek(u, jit.Element(i), max(at, 0))
-			if !ok || at < 0 || c.N() != 2 {
-				c.Errorf("out of range")
-			}
-			return c.Return1(x)
-		}
-		h.SetField(methods, name, h.NewNative(name, access))
-		h.SetField(methods, "set_"+name, h.NewNative(name, access))
-	}
-	MarkAccessors(methods)
-	h.Protect(methods)
-	object := func(e jit.Element, n, stride int) *pagedBytes {
-		h.objects = append(h.objects, &pagedBytes{element: e, n: n, stride: stride, bytes: make([]byte, 260*stride+8)})
-		return h.objects[len(h.objects)-1]
-	}
-	h.Register("", []Function{
-		{"array", func(c *Call) int {
-			e := jit.Element(c.CheckInt32(1))
-			return c.Return1(h.NewHandle(pagedArray{object(e, c.CheckInt32(2), e.Size()+len(h.objects))}, nil, nil))
-		}},
-		{"buffer", func(c *Call) int {
-			return c.Return1(h.NewHandle(pagedBuffer{object(jit.Bytes, c.CheckInt32(1), 1)}, nil, methods))
-		}},
-		{"relocate", func(*Call) int { h.relocate(); return 0 }},
-		{"digest", func(c *Call) int {
-			return c.Return1(Int(int(crc32.ChecksumIEEE([]byte(exactText(c.Arg(1)) + exactText(c.Arg(2)))))))
-		}},
-		{"emit", func(c *Call) int {
-			for i := 1; i <= c.N(); i++ {
-				h.log.WriteString(exactText(c.Arg(i)) + " ")
-			}
-			fmt.Fprintln(&h.log, "steps", h.Steps(), "bytes", h.Memory())
-			return 0
-		}},
-	})
-	return h
-}
-
-func (h *loopHost) relocate() {
-	for _, b := range h.objects {
-		old := b.bytes
-		b.bytes = slices.Clone(old)
-		clear(old)
-	}
-}
-
-// run returns the log of a program. That includes the line and the call depth at the end of each slice.
-func (h *loopHost) run(source string, slice int) string {
-	h.log.Reset()
-	h.objects = nil
-	ended := int64(0)
-	h.SetBudget(Budget{Slice: slice, OnSlice: func() error {
-		h.relocate()
-		if h.slicesUsed == ended { // a compilation
-			return nil
-		}
-		ended = h.slicesUsed
-		fmt.Fprintln(&h.log, "slice at line", h.CurrentLine(), "depth", h.cur.depth)
-		if h.Steps() > 30_000 {
-			return errors.New("too long")
-		}
-		return nil
-	}})
-	h.log.WriteString(evalText(h.State, source))
-	for _, b := range h.objects {
-		fmt.Fprintln(&h.log, "checksum", crc32.ChecksumIEEE(b.bytes))
-	}
-	return h.log.String()
-}
-
 // compareLoops returns the first difference for a seed's program, or "".
 func compareLoops(seed uint64) (difference string, traces int64) {
 	r := rand.New(rand.NewPCG(seed, 3))
@@ -194,6 +52,8 @@ func compareLoops(seed uint64) (difference string, traces int64) {
 	want, got := newLoopHost(CompileNothing, false).run(source, slice), compiled.run(source, slice)
 	if compiled.compiler.Failures > 0 {
 		got = "a compilation has failed"
+	} else if strings.Contains(want, unrecorded) {
+		got = "the interpreter must record every write"
 	}
 	a, b := strings.Split(got+"\nend", "\n"), strings.Split(want+"\nend", "\n")
 	for i := range min(len(a), len(b)) {
@@ -231,6 +91,9 @@ func TestCompilerLayouts(t *testing.T) {
 				t.Errorf("%v.%s does not match %v", mirror, f.Name, original)
 			}
 		}
+	}
+	if unsafe.Sizeof(jit.Parts{}) != unsafe.Sizeof(Parts{}) || unsafe.Offsetof(Parts{}.Buffers) != 0 {
+		t.Error("jit.Parts does not match Parts")
 	}
 	got := []uintptr{unsafe.Sizeof(jit.Node{}), unsafe.Sizeof(jit.String{}), 0, jit.TagInt64, jit.MaxTag, uintptr(jit.Vararg)}
 	if want := []uintptr{nodeSize, stringHeader, unsafe.Offsetof(upvalue{}.v), tagInt64, maxTag, opVararg}; !slices.Equal(got, want) {
@@ -280,7 +143,7 @@ func TestLoopReports(t *testing.T) {
 	needCompiler(t)
 	s := compilingState(CompileEverything, false)
 	got := s.Loops(runHot(t, s, hotSum+"\nfor i = 1, 3 do end\nfor i = 1, 2000 do\nn = i .. ''\nend", false))
-	if want := []Loop{{1, true, "", 0}, {2, false, notHot, 0}, {3, false, "it creates a string", 4}}; !slices.Equal(got, want) {
+	if want := []Verdict{{1, true, "", 0}, {2, false, NotHot, 0}, {3, false, "it creates a string", 4}}; !slices.Equal(got, want) {
 		t.Errorf("loops = %+v, want %+v", got, want)
 	}
 }

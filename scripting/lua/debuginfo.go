@@ -5,6 +5,7 @@ package lua
 // variableName finds the name that the running Lua function has for the value in the register at stack index
 // slot. kind is "local", "global", "field", "upvalue" or "method". Both are "" if there is no name.
 func (t *Thread) variableName(slot int) (kind, name string) {
+	t.showCalls()
 	ci := &t.ci[t.depth]
 	if ci.cl == nil || slot < ci.base {
 		return "", ""

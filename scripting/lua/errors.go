@@ -17,6 +17,7 @@ func (t *Thread) throw(v Value) { t.throwAs(v, false) }
 
 // throwAs is throw with the value of Error.Deliberate.
 func (t *Thread) throwAs(v Value, deliberate bool) {
+	t.showCalls()
 	s := t.s
 	v = v.clean()
 	if s.onThrow != nil {
@@ -73,6 +74,7 @@ func (c *Call) CallOrUndo(undo func(), fn Value, args ...Value) Value {
 		if returned || s.throwing == 0 || s.stopErr != nil {
 			return
 		}
+		s.closeViews()
 		undo()
 		s.errDeliberate = false
 		if handler >= 0 {
@@ -90,6 +92,7 @@ func (c *Call) CallOrUndo(undo func(), fn Value, args ...Value) Value {
 
 // runtimeError raises a text that begins with the position of the running Lua function (luaG_runerror).
 func (t *Thread) runtimeError(format string, args ...any) {
+	t.showCalls()
 	text := formatC(format, args)
 	if t.ci[t.depth].cl != nil {
 		text = t.where(0) + text
@@ -153,6 +156,7 @@ func (t *Thread) lineAt(level int) int {
 // frame returns the index in t.ci of the function at level. It is -1 if there is none, or if a tail call has
 // replaced it. Replaced functions count as levels, as in PUC.
 func (t *Thread) frame(level int) int {
+	t.showCalls()
 	i := t.depth
 	for ; level > 0 && i > 0; i-- {
 		level--
@@ -168,6 +172,7 @@ func (t *Thread) frame(level int) int {
 
 // hasLevel reports whether there is a function at level, even one that a tail call has replaced.
 func (t *Thread) hasLevel(level int) bool {
+	t.showCalls()
 	i := t.depth
 	for ; level > 0 && i > 0; i-- {
 		level--
@@ -180,6 +185,7 @@ func (t *Thread) hasLevel(level int) bool {
 
 // trace returns the place of the innermost Lua code.
 func (t *Thread) trace() Trace {
+	t.showCalls()
 	for i := t.depth; i > 0; i-- {
 		if f := t.ci[i].cl; f != nil {
 			return Trace{Source: f.p.source, Line: t.currentLine(i)}
@@ -201,11 +207,15 @@ func (t *Thread) currentPC(ci int) int {
 }
 
 // inNative reports whether a native is running.
-func (t *Thread) inNative() bool { return t.depth > 0 && t.ci[t.depth].cl == nil }
+func (t *Thread) inNative() bool {
+	t.showCalls()
+	return t.depth > 0 && t.ci[t.depth].cl == nil
+}
 
 // callerName finds the name by which Lua code has called the running function, with its kind; see
 // variableName.
 func (t *Thread) callerName() (kind, name string) {
+	t.showCalls()
 	ci := &t.ci[t.depth]
 	if ci.cl != nil && ci.tailCalls > 0 || t.depth < 1 || t.ci[t.depth-1].cl == nil {
 		return "", ""
@@ -215,6 +225,7 @@ func (t *Thread) callerName() (kind, name string) {
 
 // siteCache returns the cache slot of the instruction that is calling the running native; see Call.SiteCache.
 func (t *Thread) siteCache() *any {
+	t.showCalls()
 	if t.depth < 1 {
 		return nil
 	}

@@ -14,7 +14,7 @@ type Record interface {
 	Field(name Value) (Value, bool)
 }
 
-// MutableRecord is Record for __newindex too. SetField may move the bytes of any handle.
+// MutableRecord is Record for __newindex too. SetField calls CloseViews before it changes anything.
 type MutableRecord interface {
 	SetField(name, v Value) bool
 }
@@ -22,20 +22,15 @@ type MutableRecord interface {
 // Affords reports whether a Record can create an int64, or a string of n bytes, without an error or a yield.
 func (s *State) Affords(n int) bool { return n <= pieceSize && stringSize(n) <= s.bytes }
 
-// Sequence is Record for whole numbers as keys, and for __newindex too.
-type Sequence interface {
-	Element(i int) (Value, bool)
-	SetElement(i int, v Value) bool
-}
+// Parts are the handles that the intrinsics value:buffer(n) and value:map(n) return, by n. The others are nil.
+type Parts struct{ Buffers, Maps []Value }
 
-// Memory is a host object with bytes, which the functions of MarkAccessor reach without a call frame. Its methods must not raise
-// an error: if they return nil, the function itself runs.
-type Memory interface {
-	// Peek returns all bytes for reading.
-	Peek() []byte
-	// Poke returns n bytes for the caller to change at once.
-	Poke(at, n int) []byte
-}
+// SetParts gives a handle its parts.
+func (v Value) SetParts(p *Parts) { v.userdata().parts = p }
+
+// SetOffsets says where the fields that are doubles lie in the view of a handle. It maps names to offsets, and neither changes nor can
+// scripts reach it. The view must be closed.
+func (v Value) SetOffsets(offsets *Table) { v.userdata().offsets = offsets }
 
 // handleSize is about what a handle takes, with its host.
 const handleSize = int64(unsafe.Sizeof(userdata{})) + 64
@@ -55,15 +50,8 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
 	u.mutable, _ = host.(MutableRecord)
-	if structure, ok := host.(Structure); ok {
-		u.fields = structure.Fields()
-		u.fields.host = structure
-	}
-	u.memory, _ = host.(Memory)
-	u.sequence, _ = host.(Sequence)
-	if u.viewer, _ = host.(viewer); u.viewer != nil {
-		u.viewer.View(&u.view, -1)
-		u.view = jit.View{Element: u.view.Element}
+	if u.storage, _ = host.(Storage); u.storage != nil {
+		u.view.Element = u.storage.Element()
 	}
 	return Value{unsafe.Pointer(u), tagUserdata}
 }
@@ -76,20 +64,31 @@ func (v Value) Host() any {
 	return v.userdata().host
 }
 
+// fieldOffset returns the offset of the number field that a constant names, or -1.
+func (u *userdata) fieldOffset(name Value) int {
+	if u.offsets != nil {
+		if v := u.offsets.findConstant(name.string()); v.n != tagNil {
+			return int(v.Number())
+		}
+	}
+	return -1
+}
+
 // getHandle is getSlow for a userdata. base and k are the registers and constants of the running function.
 //
 //go:noinline
 func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
-	u, r, ok := at(base, operandB(i)).userdata(), Nil, false
-	if uint8(i) == fastGetField {
-		if u.fields != nil {
-			r, ok = t.s.getField(u.fields, at(k, operandC(i)).string())
+	handle, r, ok := *at(base, operandB(i)), Nil, false
+	if u := handle.userdata(); uint8(i) == fastGetField {
+		name := *at(k, operandC(i))
+		if offset := u.fieldOffset(name); offset >= 0 {
+			r, ok = t.s.load(u, jit.F64, offset)
 		}
 		if !ok && u.record != nil {
-			r, ok = u.record.Field(*at(k, operandC(i)))
+			r, ok = u.record.Field(name)
 		}
-	} else if f := at(base, operandC(i)).Number(); u.sequence != nil && float64(int(f)) == f { // other types read as NaN
-		r, ok = t.s.element(u, int(f))
+	} else {
+		r, ok = t.s.element(handle, *at(base, operandC(i)))
 	}
 	if !ok {
 		t.slow()
@@ -102,18 +101,16 @@ func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
 //
 //go:noinline
 func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
-	u, from, ok := at(base, operandA(i)).userdata(), base, false
+	handle, from, ok := *at(base, operandA(i)), base, false
 	if uint8(i) == fastSetFieldK || uint8(i) == fastSetIndexK {
 		from = k
 	}
-	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
-		ok = u.fields != nil && t.s.setField(u.fields, at(k, operandB(i)).string(), x)
-		if !ok && u.mutable != nil && u.mutable.SetField(*at(k, operandB(i)), x) {
-			t.s.closeViews()
-			return
-		}
-	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
-		ok = t.s.setElement(u, int(f), x)
+	if u, x := handle.userdata(), at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
+		name := *at(k, operandB(i))
+		offset := u.fieldOffset(name)
+		ok = offset >= 0 && t.s.store(u, jit.F64, offset, x) || u.mutable != nil && u.mutable.SetField(name, x)
+	} else {
+		ok = t.s.setElement(handle, *at(base, operandB(i)), x)
 	}
 	if !ok {
 		t.slow()

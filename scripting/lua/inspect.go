@@ -26,6 +26,7 @@ type Frame struct {
 // Frames returns the Lua functions on the call stack of the running thread, innermost first.
 func (c *Call) Frames() []Frame {
 	t := c.t
+	t.showCalls()
 	var frames []Frame
 	for i := t.depth; i > 0; i-- {
 		cl := t.ci[i].cl

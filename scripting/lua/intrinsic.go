@@ -1,33 +1,30 @@
 package lua
 
 // Intrinsics: the common cases of small library functions, computed without a call frame, which would cost more than
-// they do. An intrinsic never raises an error or draws memory. It declines anything unusual, and the function itself runs.
+// they do. An intrinsic draws no memory, and raises no error except at a limit of the run. It declines anything unusual, and the function itself runs.
 
 import (
 	"math"
 	"unsafe"
 
-	"github.com/evald/evald/internal/libm"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
-// MarkAccessors declares what the natives u8, u16, u32, i32, f32 and f64 in methods do for a Memory: m:u8(offset) reads a
+// MarkAccessors declares what the natives size, u8, u16, u32, i32, f32 and f64 in methods do for a Storage of bytes: m:u8(offset) reads a
 // little-endian number, and m:set_u8(offset, n) writes one that fits.
 func MarkAccessors(methods *Table) {
+	methods.GetStr("size").SetIntrinsic(jit.Size)
 	for i, name := range []string{"u8", "u16", "u32", "i32", "f32", "f64"} {
-		methods.GetStr(name).native().intrinsic = jit.Get + jit.Intrinsic(i)
-		methods.GetStr("set_" + name).native().intrinsic = jit.Set + jit.Intrinsic(i)
+		methods.GetStr(name).SetIntrinsic(jit.Get + jit.Intrinsic(i))
+		methods.GetStr("set_" + name).SetIntrinsic(jit.Set + jit.Intrinsic(i))
 	}
 }
 
-// Shortcut is an intrinsic of the host. It gets the first two of n arguments, of which those beyond n have any value, and returns
-// the only result. Like every intrinsic, it may decline but must not raise an error or draw on the budget.
-type Shortcut func(n int, a, b Value) (result Value, ok bool)
+// SetIntrinsic declares what the native v does in the common cases.
+func (v Value) SetIntrinsic(op jit.Intrinsic) { v.native().intrinsic = op }
 
-// SetShortcut gives the native v a shortcut.
-func (v Value) SetShortcut(f Shortcut) {
-	v.native().intrinsic, v.native().shortcut = jit.Shortcut, f
-}
+// SetLeaf declares the function that does the work of the native v, for machine code to call directly. leaf may be nil.
+func (v Value) SetLeaf(leaf *jit.Leaf) { v.native().leaf = leaf }
 
 // markIntrinsics marks the function values, so that aliases are as fast as the original names.
 func (s *State) markIntrinsics() {
@@ -43,12 +40,11 @@ func (s *State) markIntrinsics() {
 		}
 	}
 	s.Global("ipairs").native().up[0].native().intrinsic = jit.Ipairs
-	for name, f := range map[string]func(float64) float64{"sin": libm.Sin, "cos": libm.Cos, "tan": libm.Tan, "asin": libm.Asin,
-		"acos": libm.Acos, "atan": libm.Atan, "exp": libm.Exp, "log": libm.Log} {
-		s.Global("math").table().GetStr(name).SetShortcut(func(n int, x, _ Value) (Value, bool) {
-			y := f(x.Number()) // other types read as NaN
-			return Number(y), n == 1 && y == y
-		})
+	KeepsViews(s.globals)
+	for _, n := range s.globals.nodes() {
+		if n.val.IsTable() {
+			KeepsViews(n.val.table())
+		}
 	}
 	for _, v := range []Value{Nil, {n: tagTrue}, Int(0), emptyString.value(), s.globals.value()} {
 		s.typeNames[v.Kind()] = s.Intern(v.TypeName())
@@ -60,7 +56,7 @@ func (t *Thread) hasIntrinsic(f *Value, i uint64) bool {
 	return f.n == tagNative && f.native().intrinsic != jit.NoIntrinsic && operandC(i) <= 2 && t.s.steps > 0 && t.depth < maxCallDepth-1
 }
 
-// opIntrinsic is opCall for the function in register f, which has an intrinsic. The result replaces the function.
+// opIntrinsic is opCall for the function in register f, which has an intrinsic.
 //
 //go:noinline
 func (t *Thread) opIntrinsic(f *Value, i uint64) {
@@ -68,22 +64,43 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 	if n < 0 {
 		_, n = t.arguments(i)
 	}
+	switch {
+	case !t.s.intrinsic(f, n, int(operandC(i))-1):
+		t.callFromLua(f, i)
+	case operandC(i) == 0:
+		t.top = t.registerIndex(operandA(i)) + 1
+	}
+}
+
+// intrinsic calls the function in register f with n arguments, and replaces it by its result. It returns false if it declines.
+func (s *State) intrinsic(f *Value, n, wanted int) bool {
 	// The registers above the arguments exist (stackSlack), and n says whether they count.
 	args := (*[3]Value)(unsafe.Add(unsafe.Pointer(f), valueSize))
 	a, b := &args[0], &args[1]
 	r, ok := Nil, false
 	switch op := f.native().intrinsic; {
-	case op == jit.Shortcut:
-		r, ok = f.native().shortcut(n, *a, *b)
-	case op >= jit.Get:
-		offset := int(uint32(int64(b.Number()))) // other types read as NaN
-		if n < 2 || a.n != tagUserdata || a.userdata().memory == nil || float64(offset) != b.Number() {
+	case op == jit.Check:
+		r, ok = *a, n > 0 && a.Truthy()
+	case op >= jit.Size:
+		if n == 0 || a.n != tagUserdata {
 			break
 		}
-		if op < jit.Set {
-			r, ok = t.s.peek(a.userdata(), jit.Element(op-jit.Get), offset)
-		} else if n == 3 && operandC(i) == 1 && args[2].n > maxTag { // a statement
-			ok = t.s.poke(a.userdata(), jit.Element(op-jit.Set), offset, args[2].Number())
+		u, index := a.userdata(), int(uint32(int64(b.Number()))) // other types read as NaN
+		switch {
+		case op == jit.Size:
+			if n == 1 && u.view.Element == jit.Bytes {
+				r = Int(s.openView(u).Len)
+				ok = u.view.Len > 0
+			}
+		case n < 2 || float64(index) != b.Number():
+		case op <= jit.Map:
+			r = u.part(op, index)
+			ok = !r.IsNil()
+		case u.view.Element != jit.Bytes:
+		case op < jit.Set:
+			r, ok = s.load(u, jit.Element(op-jit.Get), index)
+		default: // only as a statement
+			return n == 3 && wanted == 0 && s.store(u, jit.Element(op-jit.Set), index, args[2])
 		}
 	case op <= jit.Ror && n == 2 && a.n > maxTag && b.n > maxTag:
 		r.n, ok = ^math.Float64bits(op.Apply(a.Number(), b.Number())), true
@@ -107,15 +124,26 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 			r, ok = Int(int(a.Bytes()[int(y)-1])), true
 		}
 	case op == jit.Type:
-		r = t.s.typeNames[a.Kind()]
+		r = s.typeNames[a.Kind()]
 		ok = n == 1 && !r.IsNil()
 	}
-	if !ok {
-		t.callFromLua(f, i)
-		return
+	if ok {
+		*f = r
 	}
-	*f = r
-	if operandC(i) == 0 {
-		t.top = t.registerIndex(operandA(i)) + 1
+	return ok
+}
+
+// part is value:buffer(id) or value:map(id). It returns nil if the host has not kept that handle.
+func (u *userdata) part(op jit.Intrinsic, id int) Value {
+	if u.parts == nil {
+		return Nil
 	}
+	list := u.parts.Buffers
+	if op == jit.Map {
+		list = u.parts.Maps
+	}
+	if id >= len(list) {
+		return Nil
+	}
+	return list[id]
 }

@@ -10,6 +10,7 @@ import (
 // OpenInt64 returns the table of the functions for int64 values, for the host to extend, protect and publish. No global has it.
 func (s *State) OpenInt64() *Table {
 	t := newTable(s, 0, 32)
+	defer KeepsViews(t)
 	for _, f := range []Function{
 		{"new", func(c *Call) int { return returnInt64(c, c.CheckInt64(1)) }},
 		{"parse", func(c *Call) int {

@@ -30,6 +30,7 @@ func (f Frame) Row() int { return f.t.ci[f.ci].cl.p.row(f.t.currentPC(f.ci)) }
 
 // CurrentRow is CurrentLine in the listing; see SetListing.
 func (s *State) CurrentRow() int {
+	s.cur.showCalls()
 	for t, i := s.cur, s.cur.depth; i > 0; i-- {
 		if t.ci[i].cl != nil {
 			return Frame{t: t, ci: i}.Row()

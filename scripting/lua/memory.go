@@ -68,6 +68,7 @@ func (s *State) Visits() int64 { return s.visits }
 // countLive returns the size of all objects that the run can reach, and clears the weak references to the others. Read-only tables and
 // the state of libraries do not count, because they do not belong to the run, except for what it has added to that state.
 func (s *State) countLive() int64 {
+	s.closeViews() // they may keep garbage alive
 	var t *trace
 	if s.barrierOpen() || s.usesKept {
 		t = s.traceKept()
@@ -254,6 +255,7 @@ func (c *counter) reference(v Value, weak bool) {
 }
 
 func (c *counter) thread(t *Thread) {
+	t.showCalls()
 	if t != t.s.main {
 		c.total += threadSize + int64(len(t.stack))*int64(valueSize)
 	}

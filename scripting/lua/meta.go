@@ -2,7 +2,11 @@ package lua
 
 // Metamethods, and the operations that may call one: index, arithmetic, comparison, length and concatenation.
 
-import "math"
+import (
+	"math"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
 
 // The events of metatables, and other names that the core looks up. Table.absent has a bit for each of the
 // first eight.
@@ -149,6 +153,7 @@ func (t *Thread) storeAt(o *Table, p *Value, key, x Value) {
 
 // frameTop moves top above the registers of the running function, so that a metamethod can be called there.
 func (t *Thread) frameTop() int {
+	t.showCalls()
 	if ci := &t.ci[t.depth]; ci.cl != nil {
 		t.top = ci.base + int(ci.cl.p.maxStack)
 	}
@@ -301,7 +306,7 @@ func (t *Thread) length(v Value, slot int) Value {
 	case tagString:
 		return Int(v.string().size)
 	case tagUserdata:
-		if u := v.userdata(); u.sequence != nil && t.s.openView(u).Len > 0 {
+		if u := v.userdata(); u.view.Element < jit.Bytes && t.s.openView(u).Len > 0 {
 			return Int(u.view.Len)
 		}
 	}

@@ -20,12 +20,14 @@ type native struct {
 	special   uint8 // one of special...: the interpreter carries the function out itself
 	intrinsic jit.Intrinsic
 	id        uint32
+	leaf      *jit.Leaf
 	stamp     stamp
 	name      string
 	fn        Native
-	shortcut  Shortcut
 	env       *Table
 	up        []Value
+
+	keepsViews bool
 }
 
 const nativeSize = int64(unsafe.Sizeof(native{}))
@@ -39,6 +41,8 @@ type Call struct {
 	t    *Thread
 	base int // index in the stack of the first argument
 	n    int
+
+	hiddenCalls
 }
 
 // State returns the state that runs the call.
@@ -49,10 +53,15 @@ func (c *Call) N() int { return c.n }
 
 // Arg returns argument i, counted from 1; nil if there are fewer.
 func (c *Call) Arg(i int) Value {
-	if i > c.n {
+	if uint(i-1) >= uint(c.n) {
 		return Nil
 	}
-	return c.t.stack[c.base+i-1].clean()
+	return c.arg(i).clean()
+}
+
+// arg returns the register of an argument that exists.
+func (c *Call) arg(i int) *Value {
+	return register(unsafe.Pointer(unsafe.SliceData(c.t.stack)), c.base+i-1)
 }
 
 // Texts fills dst, which has N elements, with the bytes of the arguments that are strings, and nil for the others. It reports whether all
@@ -70,13 +79,18 @@ func (c *Call) Texts(dst [][]byte) (all bool) {
 }
 
 // Wanted reports whether the caller uses a result. A call that is a statement does not.
-func (c *Call) Wanted() bool { return c.t.ci[c.t.depth].results != 0 }
+func (c *Call) Wanted() bool { return c.Results() != 0 }
 
 // Results returns how many results the caller uses, or -1 if it takes all.
-func (c *Call) Results() int { return int(c.t.ci[c.t.depth].results) }
+func (c *Call) Results() int {
+	if c.frameless {
+		return int(c.wanted)
+	}
+	return int(c.t.ci[c.t.depth].results)
+}
 
 // Has reports whether argument i is there and not nil.
-func (c *Call) Has(i int) bool { return i <= c.n && c.t.stack[c.base+i-1].n != tagNil }
+func (c *Call) Has(i int) bool { return uint(i-1) < uint(c.n) && c.arg(i).n != tagNil }
 
 // Upvalue returns value i, counted from 1, that the function was created with.
 func (c *Call) Upvalue(i int) Value { return c.self().up[i-1] }
@@ -211,10 +225,10 @@ func (c *Call) CheckInt(i int) int { return int(toInteger(c.CheckNumber(i))) }
 
 // WholeNumber returns argument i if it is a number without a fraction. It is small enough to be inlined.
 func (c *Call) WholeNumber(i int) (int, bool) {
-	if i > c.n {
+	if uint(i-1) >= uint(c.n) {
 		return 0, false
 	}
-	f := c.t.stack[c.base+i-1].Number() // every other type reads as NaN
+	f := c.arg(i).Number() // every other type reads as NaN
 	return int(f), float64(int(f)) == f
 }
 
@@ -402,15 +416,21 @@ func (c *Call) Call2(fn, a, b Value) Value {
 }
 
 // CallMulti calls fn, pushes all its results and returns their number.
-func (c *Call) CallMulti(fn Value, args ...Value) int {
+func (c *Call) CallMulti(fn Value, args ...Value) int { return c.callMulti(fn, args, false) }
+
+func (c *Call) callMulti(fn Value, args []Value, callback bool) int {
 	t := c.t
 	top := t.top
 	c.pushCall(fn, args)
 	base, n := c.base, c.n
-	t.callValue(top, multipleResults)
+	t.callFromGo(top, multipleResults, callback)
 	c.base, c.n = base, n
 	return t.top - top
 }
+
+// CallCallback is CallMulti for a function that the host has kept, and calls again and again. Like the function of a run, it may be
+// compiled as a whole.
+func (c *Call) CallCallback(fn Value, args ...Value) int { return c.callMulti(fn, args, true) }
 
 // Pushed returns the value pushed last for i = -1, the one before for i = -2, and so on.
 func (c *Call) Pushed(i int) Value { return c.t.stack[c.t.top+i].clean() }

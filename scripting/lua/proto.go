@@ -39,9 +39,10 @@ type Proto struct {
 	assigns   uint64 // the function, or one inside it, assigns to it
 	variables uint64 // any function does, see AdoptVariables
 
-	class   Compile       // the mode that compiles it
-	loops   *loops        // nil before a watched loop runs
-	decoded *jit.Function // nil before the compiler needs it
+	class     Compile       // the mode that compiles it
+	loops     *loops        // nil before a watched loop runs
+	callbacks *callbacks    // nil before the host calls one of its closures
+	decoded   *jit.Function // nil before the compiler needs it
 
 	rows   lineTable   // nil before SetListing
 	probes []probeSite // see LoadProbed

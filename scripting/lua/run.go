@@ -106,7 +106,7 @@ func (s *State) Reset() {
 	s.throwing = 0
 	s.errValue, s.stopErr, s.first = Nil, nil, nil
 	s.cur = s.main
-	s.closeViews()
+	s.endViews()
 	s.main.reset()
 	if s.envs != nil {
 		s.restoreEnvironments()

@@ -41,16 +41,13 @@ func (t *Thread) slowSkips() bool {
 	case opSetGlobal:
 		t.setIndex(ci.cl.env.value(), p.k[i.bx()], t.stack[base+i.a()], -1)
 	case opGetTable:
-		if u, n := arrayAccess(t.stack[base+i.b()], t.operand(p, i.c())); u != nil && isConstant(i.c()) { // getHandle tries the others
-			if v, ok := t.s.element(u, n); ok {
-				t.setRegister(i.a(), v)
-				break
-			}
+		if v, ok := t.s.element(t.stack[base+i.b()], t.operand(p, i.c())); ok {
+			t.setRegister(i.a(), v)
+			break
 		}
 		t.setRegister(i.a(), t.indexSlot(t.stack[base+i.b()], t.operand(p, i.c()), base+i.b()))
 	case opSetTable:
-		u, n := arrayAccess(t.stack[base+i.a()], t.operand(p, i.b()))
-		if u != nil && isConstant(i.b()) && t.s.setElement(u, n, t.operand(p, i.c()).clean()) {
+		if isConstant(i.b()) && t.s.setElement(t.stack[base+i.a()], t.operand(p, i.b()), t.operand(p, i.c())) { // setHandle tries the others
 			break
 		}
 		t.setIndex(t.stack[base+i.a()], t.operand(p, i.b()), t.operand(p, i.c()), base+i.a())

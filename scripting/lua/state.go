@@ -214,6 +214,7 @@ func (s *State) Register(name string, functions []Function) *Table {
 // SetGlobal sets a global variable, even a protected one. Scripts can write to a table that is set here
 // unless Protect has made it read-only. The host must set such a writable table anew for every run.
 func (s *State) SetGlobal(name string, v Value) {
+	s.beforeOverride(s.globals, name)
 	s.globals.set(s, s.Intern(name), v)
 }
 
@@ -243,6 +244,7 @@ func (s *State) SetField(t *Table, name string, v Value) {
 	if t.stamp != s.stamp {
 		s.KeepAlive()
 	}
+	s.beforeOverride(t, name)
 	t.set(s, s.Intern(name), v)
 }
 
@@ -251,7 +253,7 @@ func (s *State) SetStringMeta(t *Table) {
 	s.stringMeta = t
 	s.stringIndex = t.GetStr("__index").Table()
 	if s.compiler != nil {
-		s.compiler.Libraries[2] = (*jit.Table)(unsafe.Pointer(s.stringIndex))
+		s.compiler.Strings = (*jit.Table)(unsafe.Pointer(s.stringIndex))
 	}
 }
 

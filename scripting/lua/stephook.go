@@ -20,6 +20,7 @@ func (s *State) HookSteps(p *Proto, step func(Step)) (row func() int) {
 	s.hook, s.atLoop = h, false
 	h.add(p)
 	return func() int {
+		s.cur.showCalls()
 		for t, i := s.cur, s.cur.depth; i > 0; i-- {
 			switch ci := &t.ci[i]; {
 			case ci.cl == nil || h.code[ci.cl.p] == nil:

@@ -3,7 +3,11 @@ package lua
 // Thread: a register stack and a call stack. The main thread of a State is one, and every coroutine has its
 // own.
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
 
 // Thread is a Lua coroutine, or the main thread.
 type Thread struct {
@@ -55,8 +59,8 @@ const (
 	maxCallDepth = 16384 // 8 doubled while it stays below LUAI_MAXCALLS (20,000)
 	extraCalls   = 2000  // for an error handler after a stack overflow
 
-	nativeSlots  = 20 // registers every native may use without asking (LUA_MINSTACK)
-	stackSlack   = 16 // registers above the soft limit that may always be touched
+	nativeSlots  = jit.NativeSlots // registers every native may use without asking (LUA_MINSTACK)
+	stackSlack   = 16              // registers above the soft limit that may always be touched
 	initialStack = 64
 	maxStackSize = 1 << 22
 
@@ -167,6 +171,7 @@ func (t *Thread) reset() {
 		t.ci = make([]callInfo, 4)
 	}
 	t.top, t.depth, t.handler = 1, 0, -1
+	t.call.hiddenCalls = hiddenCalls{}
 }
 
 // maxKeptStack is how many registers stay allocated between runs.

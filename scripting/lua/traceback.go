@@ -57,6 +57,7 @@ func (c *Call) CallErrorHook(err Value) { c.t.callErrorHook(err) }
 const maxHookedDepth, maxHookedCLevels = 10_000, maxCLevels - 20
 
 func (t *Thread) callErrorHook(err Value) {
+	t.showCalls()
 	s, h := t.s, t.s.hook
 	if h == nil || h.onError == nil || h.inside || s.held > 0 || s.stopErr != nil ||
 		t.depth > maxHookedDepth || s.nC > maxHookedCLevels {

@@ -257,6 +257,9 @@ func (s *State) shortRoom(n int) []byte {
 	return b
 }
 
+// Lasting returns a copy of b as a string that belongs to no run, for the host to keep.
+func Lasting(b []byte) Value { return newString(unsafe.String(unsafe.SliceData(b), len(b))).value() }
+
 func newString(b string) *String {
 	if len(b) == 0 {
 		return emptyString
@@ -315,17 +318,16 @@ type userdata struct {
 	meta *Table
 	env  *Table
 
-	methods  *Table
-	view     jit.View
-	fields   *Fields // of a Structure
-	record   Record  // host, if it is one; likewise the next four
-	mutable  MutableRecord
-	memory   Memory
-	sequence Sequence
-	viewer   viewer
-	host     any
-	kept     unsafe.Pointer // see Keep
-	stamp    stamp
+	methods *Table
+	view    jit.View
+	offsets *Table // see SetOffsets
+	parts   *Parts
+	record  Record // host, if it is one; likewise the next two
+	mutable MutableRecord
+	storage Storage
+	host    any
+	kept    unsafe.Pointer // see Keep
+	stamp   stamp
 }
 
 // toNumber converts as Lua does: a number, or a string that reads as one. Reading a long string draws steps.

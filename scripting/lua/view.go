@@ -1,40 +1,83 @@
 package lua
 
-// Views: direct access to the bytes behind a handle, for the interpreter and for compiled loops.
+// Views: direct access to the bytes behind a handle, for the interpreter and for machine code.
 //
-// A view is opened at its first use. The host can move or resize its bytes whenever it runs, so all views are closed before Lua
-// continues after a native, a slice or a write that has moved them.
+// # Invariants
+//
+//  1. A view is opened at its first use, and closed before the host moves or resizes its bytes. The VM closes all views before a native,
+//     unless that is marked with KeepsViews, before OnSlice, and when Lua returns to Go.
+//  2. A write to a Journaled view is in the journal. Closing the views first passes these writes to the host, which so gets them before it
+//     changes anything else, sets a savepoint, rolls back, checks a limit or ends the run.
+//  3. Whether a view happens to be open changes nothing that a script can observe.
 
 import (
+	"slices"
 	"unsafe"
 
+	"github.com/evald/evald/internal/journal"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
-// viewer is a Memory or Sequence whose elements lie in bytes.
-type viewer interface {
-	// View sets v to the elements; none if they cannot be reached now. written is the one that Poke or SetElement has just changed,
-	// counted from 0, or -1. It must not raise an error.
-	View(v *jit.View, written int)
+// Storage is a host object whose elements or fields lie in bytes. Only CheckLimits may raise an error.
+type Storage interface {
+	// Element returns the type of the elements, which never changes.
+	Element() jit.Element
+	// View describes the elements, unless there are none that can be reached now.
+	View(v *jit.View)
+	// AllowWrites lets later views be changed, and reports whether it could. It may move the bytes of any view.
+	AllowWrites() bool
+	// Record takes note of those writes that were made to the view's Buffer.
+	Record(writes []journal.Word)
+	// CheckLimits is called once for every journal.Capacity writes. It may stop or suspend the run.
+	CheckLimits()
 }
 
 // viewState is the part of a State that belongs to views.
 type viewState struct {
 	views    []*userdata // those whose view is open
-	closings uint64      // counts the calls of closeViews; see Fields
+	recorded int         // words of the journal that the host has
+	journal  journal.Journal
 }
 
-func (s *State) openView(u *userdata) *jit.View {
-	if u.view.Len == 0 && u.viewer != nil {
-		if u.viewer.View(&u.view, -1); u.view.Len > 0 {
-			s.views = append(s.views, u)
+// maxViews bounds the work of closing the views, and the garbage that they keep alive.
+const maxViews = 32
+
+// KeepsViews marks the natives in a table as ones that call CloseViews themselves before they move bytes or change the host's data.
+func KeepsViews(natives *Table) {
+	nodes := natives.nodes()
+	for i := range nodes {
+		if f := nodes[i].val; f.n == tagNative {
+			f.native().keepsViews = true
 		}
+	}
+}
+
+// OpenView opens the view of a handle that is about to be used.
+func (s *State) OpenView(handle Value) { s.openView(handle.userdata()) }
+
+func (s *State) openView(u *userdata) *jit.View {
+	if u.view.Len == 0 {
+		s.listView(u)
 	}
 	return &u.view
 }
 
+func (s *State) listView(u *userdata) {
+	if u.storage == nil {
+		return
+	}
+	if len(s.views) == maxViews {
+		s.closeListedViews()
+	}
+	if u.storage.View(&u.view); u.view.Len > 0 {
+		s.views = append(s.views, u)
+	}
+}
+
+// CloseViews closes all views, and passes the journal to the host.
+func (s *State) CloseViews() { s.closeViews() }
+
 func (s *State) closeViews() {
-	s.closings++
 	if len(s.views) > 0 {
 		s.closeListedViews()
 	}
@@ -42,77 +85,94 @@ func (s *State) closeViews() {
 
 //go:noinline
 func (s *State) closeListedViews() {
+	if s.recorded < s.journal.N {
+		s.recordWrites()
+	}
 	for i, u := range s.views {
-		u.view, s.views[i] = jit.View{Element: u.view.Element}, nil
+		u.view.Base, u.view.Len, u.view.Access, s.views[i] = nil, 0, jit.ReadOnly, nil
 	}
 	s.views = s.views[:0]
 }
 
-// wrote follows a write through the host, which may then allow direct writes near that element.
-func (s *State) wrote(u *userdata, element int) {
-	if base := u.view.Base; u.view.Len > 0 {
-		if u.viewer.View(&u.view, element); u.view.Base == base {
-			return
+// recordWrites gives the new words to one view of each buffer. If the host panics, the end of the run repeats that.
+func (s *State) recordWrites() {
+	for i, u := range s.views {
+		shares := func(other *userdata) bool {
+			return other.view.Access == jit.Journaled && other.view.Buffer == u.view.Buffer
+		}
+		if u.view.Access == jit.Journaled && !slices.ContainsFunc(s.views[:i], shares) {
+			u.storage.Record(s.journal.Words[s.recorded:s.journal.N])
 		}
 	}
-	s.closeViews()
+	s.recorded = s.journal.N
 }
 
-// peek is buffer:u8(at) and its relatives.
-func (s *State) peek(u *userdata, e jit.Element, at int) (Value, bool) {
-	b := unsafe.Slice((*byte)(u.view.Base), u.view.Len)
-	if len(b) == 0 { // opening the view would not pay for a single access
-		b = u.memory.Peek()
+// endViews ends a run's use of views. A suspended run keeps its count of writes, so that it does get to a check of its limits.
+func (s *State) endViews() {
+	if s.closeViews(); s.suspended == 0 {
+		s.recorded, s.journal.N = 0, 0
 	}
-	if at > len(b)-e.Size() {
+}
+
+// allowWrites asks the host to make an open view writable, and reports whether it has. It raises no error.
+func (s *State) allowWrites(u *userdata) bool {
+	if s.recorded < s.journal.N {
+		s.recordWrites()
+	}
+	if !u.storage.AllowWrites() {
+		return false
+	}
+	for _, other := range s.views {
+		other.storage.View(&other.view)
+	}
+	return u.view.Access != jit.ReadOnly
+}
+
+// load reads a number at an index of a view, which counts bytes or elements from 0.
+func (s *State) load(u *userdata, e jit.Element, index int) (Value, bool) {
+	v := s.openView(u)
+	if !v.Has(e, index) {
 		return Nil, false
 	}
-	return Number(e.Load(unsafe.Pointer(&b[at]))), true
+	return Number(e.Load(unsafe.Add(v.Base, index*v.Stride))), true
 }
 
-// poke is buffer:set_u8(at, x) and its relatives.
-func (s *State) poke(u *userdata, e jit.Element, at int, x float64) bool {
-	if !e.Holds(x) {
+// store is load for a write. It leaves anything unusual to the host's natives, and can stop or suspend the run.
+func (s *State) store(u *userdata, e jit.Element, index int, x Value) bool {
+	v := s.openView(u)
+	if !x.IsNumber() || !e.Holds(x.Number()) || !v.Has(e, index) || v.Access == jit.ReadOnly && !s.allowWrites(u) {
 		return false
 	}
-	if v := s.openView(u); at >= v.First && at+e.Size() <= v.First+v.Writable {
-		e.Store(unsafe.Add(v.Base, at), x)
-		return true
+	p := unsafe.Add(v.Base, index*v.Stride)
+	if v.Access == jit.Journaled {
+		if s.journal.N == journal.Capacity {
+			s.closeViews()
+			s.recorded, s.journal.N = 0, 0
+			u.storage.CheckLimits()
+			return s.store(u, e, index, x)
+		}
+		s.journal.Add(p, e.Size())
 	}
-	b := u.memory.Poke(at, e.Size())
-	if len(b) < e.Size() {
-		return false
-	}
-	e.Store(unsafe.Pointer(&b[0]), x)
-	s.wrote(u, at)
+	e.Store(p, x.Number())
 	return true
 }
 
-// arrayAccess returns the handle and the index if v[key] is an element of a Sequence, and otherwise nil.
-func arrayAccess(v, key Value) (*userdata, int) {
-	if f := key.Number(); v.n == tagUserdata && v.userdata().sequence != nil && float64(int(f)) == f { // other types read as NaN
-		return v.userdata(), int(f)
-	}
-	return nil, 0
+// arrayIndex returns the index from 0 if handle[key] may be an element of an array.
+func arrayIndex(handle, key Value) (int, bool) {
+	f := key.Number() // other types read as NaN
+	return int(f) - 1, handle.n == tagUserdata && handle.userdata().view.Element < jit.Bytes && float64(int(f)) == f
 }
 
-// element is array[i].
-func (s *State) element(u *userdata, i int) (Value, bool) {
-	if v := s.openView(u); uint(i-1) < uint(v.Len) {
-		return Number(v.Element.Load(unsafe.Add(v.Base, (i-1)*v.Stride))), true
+// element is handle[key] for an array.
+func (s *State) element(handle, key Value) (Value, bool) {
+	if i, ok := arrayIndex(handle, key); ok {
+		return s.load(handle.userdata(), handle.userdata().view.Element, i)
 	}
-	return u.sequence.Element(i)
+	return Nil, false
 }
 
-// setElement is array[i] = x.
-func (s *State) setElement(u *userdata, i int, x Value) bool {
-	if v := s.openView(u); uint(i-1-v.First) < uint(v.Writable) && x.IsNumber() && v.Element.Holds(x.Number()) {
-		v.Element.Store(unsafe.Add(v.Base, (i-1)*v.Stride), x.Number())
-		return true
-	}
-	ok := u.sequence.SetElement(i, x)
-	if ok {
-		s.wrote(u, i-1)
-	}
-	return ok
+// setElement is handle[key] = x for an array.
+func (s *State) setElement(handle, key, x Value) bool {
+	i, ok := arrayIndex(handle, key)
+	return ok && s.store(handle.userdata(), handle.userdata().view.Element, i, x)
 }

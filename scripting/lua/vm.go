@@ -37,7 +37,6 @@ func jumpBy(pc unsafe.Pointer, n int) unsafe.Pointer { return unsafe.Add(pc, n*i
 // of the loop. For the same reason lookups are written out here.
 func (t *Thread) run() (yielded bool) {
 	s := t.s
-	s.closeViews()
 	ci := &t.ci[t.depth]
 	cl := ci.cl
 	k := unsafe.Pointer(unsafe.SliceData(cl.p.k))
@@ -116,17 +115,17 @@ func (t *Thread) run() (yielded bool) {
 					continue
 				}
 			} else if tv.n == tagUserdata { // a module's value
-				if f := tv.userdata().fields; f != nil && f.openAt == s.closings {
+				if u := tv.userdata(); u.offsets != nil {
 					key := at(k, operandC(i)).string()
-					n := f.Offsets.hashPosition(key.hash)
+					n := u.offsets.hashPosition(key.hash)
 					for n.key.p != unsafe.Pointer(key) {
 						if n.next == 0 {
 							goto getSlow
 						}
 						n = n.nextNode()
 					}
-					if offset := int(n.val.Number()); offset+fieldSize <= f.size {
-						if x := *(*float64)(unsafe.Add(f.base, offset)); x == x {
+					if offset := int(n.val.Number()); offset+jit.F64.Size() <= u.view.Len {
+						if x := *(*float64)(unsafe.Add(u.view.Base, offset)); x == x {
 							at(base, operandA(i)).n = ^math.Float64bits(x)
 							continue
 						}
@@ -163,7 +162,7 @@ func (t *Thread) run() (yielded bool) {
 				}
 			} else if tv.n == tagUserdata { // a module's array; keys of other types read as NaN
 				v, f := &tv.userdata().view, at(base, operandC(i)).Number()
-				if n := int(f); float64(n) == f && uint(n-1) < uint(v.Len) && v.Element != jit.Bytes {
+				if n := int(f); float64(n) == f && uint(n-1) < uint(v.Len) && v.Element < jit.Bytes {
 					if x := v.Element.Load(unsafe.Add(v.Base, (n-1)*v.Stride)); x == x {
 						at(base, operandA(i)).n = ^math.Float64bits(x)
 						continue

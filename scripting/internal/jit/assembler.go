@@ -59,7 +59,7 @@ const (
 	extend32, lea                   = wide | 0x63, wide | 0x8d
 	add, sub, imul, cmp, test       = wide | 0x03, wide | 0x2b, wide | 0x0faf, wide | 0x3b, wide | 0x85
 	and, or, xor                    = wide | 0x23, wide | 0x0b, wide | 0x33
-	cmp8                            = opcode(0x3a)
+	cmp8, addTo, callAt             = opcode(0x3a), wide | 0x01, opcode(0xff | 2<<40)
 	cmov                            = wide | 0x0f40 // plus a condition
 	imulImm                         = wide | imm32 | 0x69
 

@@ -1,4 +1,4 @@
-// Package jit compiles hot Lua loops to amd64 machine code. A Program belongs to the goroutine that runs its Lua state.
+// Package jit compiles hot Lua loops and callbacks to amd64 machine code. A Program belongs to the goroutine that runs its Lua state.
 //
 // # Traces
 //
@@ -15,15 +15,25 @@
 // jumping to a version that fits. This is lazy basic block versioning (Chevalier-Boisvert and Feeley, 2015): a loop's types are
 // checked once, on the way into its header.
 //
+// Where Go has carried out an instruction, the code continues with a version that still knows the types of the other values.
+//
+// # Callbacks
+//
+// A closure that the host calls often gets a program of its own, which begins at its first instruction. There the closure is a constant,
+// and so are its upvalues that no function assigns, the fields of read-only tables among them, and the functions that these hold.
+//
 // # Invariants
 //
 //  1. An instruction's guards precede its effects. At an exit, all variables, live temporaries, tables and the step count are what the
 //     interpreter would have produced. Generated code raises no error: the interpreter repeats the instruction, and does.
 //  2. Every load and store is dominated by the checks of its type and bounds.
-//  3. Generated code calls nothing and allocates nothing. Every cycle in it counts steps, or is a lookup in one table or string.
+//  3. Generated code calls only leaves (leaf.go), and allocates nothing. Every cycle in it counts steps, is a lookup in one
+//     table or string, or follows an exit.
 //  4. It moves pointers without Go's write barriers, so it runs only while the collector is not marking. Marking cannot begin meanwhile:
-//     that stops the world, and Go cannot stop a goroutine in generated code. No machine register outlives an exit.
+//     that stops the world, and Go cannot stop a goroutine in generated code. Every entry checks that. At an exit all values are on
+//     the Lua stack, and only the retry of an access to a view takes any from elsewhere.
 //  5. A script's constants stay in a data block that is not executable. The code contains only register offsets and 5-bit shift counts.
 //  6. Code is never writable and executable at once. A failure to compile or to map memory leaves the work to the interpreter.
 //  7. It leaves a run's first write to an older table or upvalue to the VM's write barrier.
+//  8. It changes a stored value only through a view that allows it, and adds the previous bytes to the journal if the view asks for that.
 package jit

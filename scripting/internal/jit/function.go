@@ -2,6 +2,8 @@ package jit
 
 // The compiler's input, and what it works out about a function before the first trace: loops, merge points and live registers.
 
+import "unsafe"
+
 // Op is an operation of PUC Lua 5.1's VM.
 type Op uint8
 
@@ -64,6 +66,7 @@ const MaxInstructions = 4000
 
 // A Function is a Lua prototype.
 type Function struct {
+	Proto            unsafe.Pointer
 	Code             []Instruction
 	Constants        []Value
 	Params, MaxStack int

@@ -36,8 +36,12 @@ const (
 
 	Byte
 	Type
-	Ipairs   // the iterator
-	Shortcut // a function in Go that needs no call frame
+	Ipairs // the iterator
+
+	Check  // module.check
+	Size   // buffer:size()
+	Buffer // value:buffer(n)
+	Map    // value:map(n)
 
 	Get                          // plus an Element: buffer:u8(offset)
 	Set = Get + Intrinsic(Bytes) // buffer:set_u8(offset, n)
@@ -56,7 +60,10 @@ func intrinsicOf(v Value) Intrinsic {
 	return (*Native)(v.P).Intrinsic
 }
 
-func (op Intrinsic) compiles() bool { return op != NoIntrinsic && op != Shortcut }
+// compiles reports whether v is a native that machine code can do without Go.
+func compiles(v Value) bool {
+	return intrinsicOf(v) != NoIntrinsic || v.N == TagNative && (*Native)(v.P).Leaf != nil
+}
 
 // Takes reports whether op is a function of n numbers.
 func (op Intrinsic) Takes(n int) bool {
@@ -116,12 +123,19 @@ func (t *trace) guardIntrinsic(f value) {
 	}
 }
 
-// callIntrinsic compiles the call of slot a with n arguments. c is the instruction's operand: the number of results plus one, or 0.
-func (t *trace) callIntrinsic(f value, a, n, c int) {
-	const inGo refusal = "it calls a function in Go"
-	op := intrinsicOf(f.sample)
-	t.require(op.compiles() && c <= 2, inGo)
+const inGo refusal = "it calls a function in Go"
+
+// callNative compiles the call of slot a with n arguments. c is the instruction's operand: the number of results plus one, or 0.
+func (t *trace) callNative(f value, a, n, c int) {
+	t.require(compiles(f.sample), inGo)
 	t.guardIntrinsic(f)
+	native := (*Native)(f.sample.P)
+	if native.Leaf != nil {
+		t.callLeaf(native.Leaf, a, n, c)
+		return
+	}
+	t.require(c <= 2, inGo)
+	op := native.Intrinsic
 	var r value
 	switch {
 	case op.Takes(n) && n == 1:
@@ -137,24 +151,27 @@ func (t *trace) callIntrinsic(f value, a, n, c int) {
 	case op == Type && n == 1:
 		r = t.literal(t.vm.TypeName(t.peek(a + 1).sample))
 		t.require(r.kind == isString, inGo)
+	case op == Check && n > 0 && t.peek(a+1).kind.truthy():
+		r = t.get(a + 1)
+	case op == Size && n == 1:
+		r = t.viewLength(t.get(a+1), Bytes)
+	case (op == Buffer || op == Map) && n == 2:
+		r = t.part(t.get(a+1), int(op-Buffer), t.get(a+2))
 	case op >= Get && op < Set && n == 2:
-		r = t.loadElement(t.scalar(Element(op-Get), t.get(a+1), t.get(a+2), false))
+		r = t.loadElement(t.scalar(Element(op-Get), t.get(a+1), t.get(a+2)))
 	case op >= Set && n == 3 && c == 1:
 		v := t.storable(Element(op-Set), t.get(a+3))
-		to := t.scalar(Element(op-Set), t.get(a+1), t.get(a+2), true)
-		t.chargeCall()
-		t.storeElement(to, v)
-		t.Top = 0
+		t.unary(cmpImm, stepsReg, 1) // the slice ends before the write is prepared
+		t.delegate(lessEqual, "")
+		t.storeElement(t.scalar(Element(op-Set), t.get(a+1), t.get(a+2)), v)
+		t.unary(subImm, stepsReg, 1)
+		t.setResults(a, c)
 		return
 	default:
 		panic(inGo)
 	}
 	t.chargeCall()
-	t.set(a, r)
-	t.Top = 0
-	if c == 0 {
-		t.Top = a + 1
-	}
+	t.setResults(a, c, r)
 }
 
 func (t *trace) stringByte(s, index value) value {

@@ -91,6 +91,7 @@ type Upvalue struct {
 type Native struct {
 	_         [3]byte
 	Intrinsic Intrinsic
+	Leaf      *Leaf
 }
 
 // Userdata is a handle of the host.
@@ -99,23 +100,43 @@ type Userdata struct {
 	_, _    *Table
 	Methods *Table
 	View    View
+	Offsets *Table // of the fields in its view, by name; nil unless it is a module's value
+	Parts   *Parts
 }
 
-// A View gives direct access to the bytes of a module's array or buffer. The VM closes it whenever the host may move them. Its lengths
-// are 0 then, so a bounds check also detects that.
+// Parts are the handles that value:buffer(n) and value:map(n) have returned, by n. The others are nil.
+type Parts [2][]Value
+
+// A View gives direct access to the bytes of a module's array, buffer or fields. It is closed before the host moves them. Its length is 0
+// then, so a bounds check also detects that.
 type View struct {
-	Base   unsafe.Pointer
-	Len    int // elements
-	Stride int
-	// Writable elements from First on may be changed, because the host has recorded them for undo and the WAL.
-	First, Writable int
-	Element         Element
+	Base    unsafe.Pointer
+	Len     int // elements
+	Stride  int
+	Buffer  uintptr // the address of the host's buffer, which several views may share
+	Access  Access
+	Element Element
 }
+
+// Has reports whether a number of that type exists at an index, which counts from 0. In a view of bytes it takes several elements.
+func (v *View) Has(e Element, index int) bool {
+	return uint(index) < uint(v.Len) && (v.Element < Bytes || index+e.Size() <= v.Len)
+}
+
+// Access says whether the elements of a view may be changed.
+type Access uint8
+
+// The kinds of access.
+const (
+	ReadOnly  Access = iota // so far
+	Writable                // the host needs no record
+	Journaled               // each write must be added to the journal
+)
 
 // Element is the type of a view's elements.
 type Element uint8
 
-// The element types. A buffer has Bytes, and is read by accessors instead of indexing.
+// The element types. A buffer has Bytes, and is read by accessors instead of indexing. A value has the bytes of its Fields.
 const (
 	U8 Element = iota
 	U16
@@ -124,10 +145,11 @@ const (
 	F32
 	F64
 	Bytes
+	Fields
 )
 
 // Size returns the bytes of an element.
-func (e Element) Size() int { return int("\x01\x02\x04\x04\x04\x08\x01"[e]) }
+func (e Element) Size() int { return int("\x01\x02\x04\x04\x04\x08\x01\x01"[e]) }
 
 // Load reads the element at p. All supported platforms are little-endian, and allow unaligned access.
 func (e Element) Load(p unsafe.Pointer) float64 {
@@ -199,10 +221,11 @@ const (
 	closureUps   = int32(unsafe.Offsetof(Closure{}.Ups))
 
 	handleMethods = int32(unsafe.Offsetof(Userdata{}.Methods))
+	handleOffsets = int32(unsafe.Offsetof(Userdata{}.Offsets))
+	handleParts   = int32(unsafe.Offsetof(Userdata{}.Parts))
 	viewBase      = int32(unsafe.Offsetof(Userdata{}.View))
 	viewLen       = viewBase + int32(unsafe.Offsetof(View{}.Len))
 	viewStride    = viewBase + int32(unsafe.Offsetof(View{}.Stride))
-	viewFirst     = viewBase + int32(unsafe.Offsetof(View{}.First))
-	viewWritable  = viewBase + int32(unsafe.Offsetof(View{}.Writable))
+	viewAccess    = viewBase + int32(unsafe.Offsetof(View{}.Access))
 	viewElement   = viewBase + int32(unsafe.Offsetof(View{}.Element))
 )

@@ -7,11 +7,13 @@ import (
 	"runtime"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/evald/evald/internal/journal"
 )
 
 // Limits on memory and compile time.
 const (
-	MaxDepth     = 4         // of inlined calls
+	MaxDepth     = 6         // of inlined calls
 	maxSlots     = 256       // Lua registers of a function and its inlined calls
 	maxTrace     = 300       // instructions
 	maxChain     = 6         // alternatives for one instruction
@@ -24,18 +26,22 @@ const (
 	DefaultLimit = 64 << 20
 )
 
-// The words of a program's data block. The trampoline knows stepsWord.
+// The words of a program's data block.
 const (
-	stepsWord = iota
+	stepsWord = iota // during the call of a leaf
 	closureWord
 	stackRoomWord
 	callRoomWord
 	stampWord
 	stampMaskWord
-	nilWord // two words: the value that a lookup finds for a missing key
+	nilWord                     // two words: the value that a lookup finds for a missing key
+	stackWord     = nilWord + 2 // these are for that call too
+	costWord      = stackWord + 1
+	argumentWords = costWord + 1
 
-	firstHome     place = 32 // each slot has a home, for when it has no machine register
-	firstConstant       = firstHome + maxSlots
+	firstHome     place = 32                   // each slot has a home, for when it has no machine register
+	firstParked         = firstHome + maxSlots // and so has each register, during an exit with a Retry
+	firstConstant       = firstParked + firstHome
 )
 
 // A Compiler has what the programs of one Lua state share. The VM sets its exported fields.
@@ -45,14 +51,17 @@ type Compiler struct {
 	// Find returns the slot of a key without metamethods, or nil. Length is the # operator.
 	Find   func(t *Table, key Value) *Value
 	Length func(t *Table) int
+	// Constant and ConstantUpvalue return a field or an upvalue if it is certain never to change.
+	Constant        func(t *Table, key Value) (Value, bool)
+	ConstantUpvalue func(f *Closure, n int) (Value, bool)
 	// Open opens the view of a handle, if it has one.
 	Open func(*Userdata)
 	// TypeName returns the result of type(v), or nil for a rare type.
 	TypeName func(v Value) Value
-	// Libraries are the tables math, bit and string. The last has the methods of strings.
-	Libraries [3]*Table
-	Index     Value          // the string "__index"
-	NoNode    unsafe.Pointer // the hash part of tables that have none
+	Strings  *Table // the methods of strings
+	Journal  *journal.Journal
+	Index    Value          // the string "__index"
+	NoNode   unsafe.Pointer // the hash part of tables that have none
 
 	Limit int64         // of Used
 	Used  *atomic.Int64 // bytes of code and its metadata
@@ -60,7 +69,7 @@ type Compiler struct {
 	Traces, Failures int64
 }
 
-// A Frame is the entered function, or a call that is inlined into it.
+// A Frame is the entered function, one that has replaced it by a tail call, or a call that is inlined into these.
 type Frame struct {
 	Caller    *Frame
 	Depth     int // 0 for the entered function
@@ -69,7 +78,11 @@ type Frame struct {
 	Results   int // that the caller wants; -1 for all
 	TailCalls int
 	function  *Function
+	closure   *Closure // nil unless it is always the same
 }
+
+// Proto returns the prototype of the function.
+func (f *Frame) Proto() unsafe.Pointer { return f.function.Proto }
 
 // A Position is an instruction that is about to run.
 type Position struct {
@@ -78,60 +91,39 @@ type Position struct {
 	Top   int // the slot after the results, if the previous instruction left an open number of them; else 0
 }
 
-// An Entry is where machine code starts with all values on the Lua stack.
+// An Entry is where machine code starts.
 type Entry struct {
 	start int32
-	Work  int32 // instructions of its first trace
+	Done  int32 // the Work of the exit that it retries
 }
 
 // Valid reports whether e has code.
 func (e Entry) Valid() bool { return e.start != 0 }
 
-// An Exit is a way out of machine code.
-type Exit struct {
-	Position
-	Reason string // why the instruction could not be compiled, if that was tried
-	Work   int    // about how many instructions precede it
-	// SliceEnds says that a backward jump has used up the steps. Finished says that the function has left its loops.
-	SliceEnds, Finished bool
-
-	// The VM's cache of where it continued last.
-	Next      Position
-	NextEntry Entry
-
-	slots       []slot // nil: it cannot be extended
-	jumps       []int
-	merged      bool // it lies behind the instruction's version
-	chain       int  // alternatives that were tried before it
-	refund      int32
-	hits, tried uint32 // tried is hits at the last attempt to extend it
-}
-
 // Machine is the state of the entered function.
 type Machine struct {
-	Stack    []Value // from its register 0 on, as far as calls need not grow it
-	Closure  *Closure
-	CallRoom int // calls that fit on the call stack
-
-	Stamp, StampMask uint64 // machine code writes only to tables and upvalues whose masked stamp is Stamp
+	Stack   []Value // from its register 0 on, as far as calls need not grow it
+	Closure *Closure
 }
 
-// A Program is the machine code for the loops of one function. It is unmapped when it becomes unreachable.
+// A Program is the machine code for the loops of one function, or for whole calls of one closure. It is unmapped when it becomes
+// unreachable.
 type Program struct {
 	Root *Frame
 	// Stopped says why the program no longer grows.
 	Stopped string
+	// Slots is the most stack that its calls need, from register 0 on.
+	Slots int
 
 	vm        *Compiler
 	memory    *memory
-	size      int  // of the code
-	runnable  bool // the code is executable
+	size      int            // of the code
+	runnable  unsafe.Pointer // the code; nil unless it is executable
 	data      []uint64
 	constants map[uint64]place
 	kept      map[unsafe.Pointer]bool // the objects whose addresses are in data
 	frames    map[Frame]*Frame
 	versions  map[Position][]version
-	entries   map[Position]Entry
 	exits     []*Exit
 }
 
@@ -154,8 +146,8 @@ func (m *memory) free() {
 // Full reports whether the programs have reached their limit.
 func (vm *Compiler) Full() bool { return vm.Used.Load()+leastCharge > vm.Limit }
 
-// NewProgram returns a program without code yet, or nil if there is no memory for it.
-func (vm *Compiler) NewProgram(f *Function) *Program {
+// NewProgram returns a program without code yet, or nil if there is no memory for it. With a closure, it is for whole calls of that.
+func (vm *Compiler) NewProgram(f *Function, closure *Closure) *Program {
 	if vm.Full() {
 		return nil
 	}
@@ -164,9 +156,9 @@ func (vm *Compiler) NewProgram(f *Function) *Program {
 		vm.Failures++
 		return nil
 	}
-	p := &Program{Root: &Frame{function: f}, vm: vm, memory: &memory{code: code, used: vm.Used}, size: traceAlignment,
+	p := &Program{Root: &Frame{function: f, closure: closure}, vm: vm, memory: &memory{code: code, used: vm.Used}, size: traceAlignment,
 		data: make([]uint64, firstConstant), constants: map[uint64]place{}, kept: map[unsafe.Pointer]bool{},
-		frames: map[Frame]*Frame{}, versions: map[Position][]version{}, entries: map[Position]Entry{}}
+		frames: map[Frame]*Frame{}, versions: map[Position][]version{}}
 	p.memory.charge(leastCharge)
 	p.analyze(f)
 	runtime.AddCleanup(p, (*memory).free, p.memory)
@@ -180,45 +172,34 @@ func (p *Program) analyze(f *Function) {
 	}
 }
 
-// Entry returns the entry at the position where m stands, and compiles it if necessary. It is invalid if that fails.
-func (p *Program) Entry(at Position, m *Machine) Entry {
-	if !p.entries[at].Valid() && at.Top < maxSlots {
-		p.entries[at] = p.compile(&Exit{Position: at}, m)
-	}
-	return p.entries[at]
+func (p *Program) whole() bool { return p.Root.closure != nil }
+
+// Entry compiles the entry at an instruction of the entered function, where m stands. It is invalid if that fails.
+func (p *Program) Entry(pc int, m *Machine) Entry {
+	return p.compile(&Exit{Position: Position{Frame: p.Root, PC: pc}}, m)
 }
 
-// Run runs machine code until it exits, and subtracts the steps that it has used. It returns nil if the code cannot run now.
-func (p *Program) Run(e Entry, m *Machine, steps *int64) *Exit {
-	if !e.Valid() || !p.runnable {
+// Prepare precedes Run. It passes the entered function, and the slots and calls that fit on the stacks. Machine code writes only to
+// tables and upvalues whose masked stamp is stamp.
+func (p *Program) Prepare(closure *Closure, stackRoom, callRoom int, stamp, stampMask uint64) {
+	data := (*[nilWord]uint64)(unsafe.Pointer(unsafe.SliceData(p.data)))
+	data[closureWord], data[stackRoomWord], data[callRoomWord] = uint64(uintptr(unsafe.Pointer(closure))), uint64(stackRoom), uint64(callRoom)
+	data[stampWord], data[stampMaskWord] = stamp, stampMask
+}
+
+// Run runs machine code from a valid entry until it exits, and subtracts the steps that it has used. stack is register 0 of the entered
+// function. It returns nil if the code cannot run now.
+func (p *Program) Run(e Entry, stack *Value, steps *int64) *Exit {
+	if p.runnable == nil {
 		return nil
 	}
-	given, data := min(*steps, maxSteps), (*[nilWord]uint64)(p.data)
-	data[stepsWord], data[closureWord] = uint64(given), uint64(uintptr(unsafe.Pointer(m.Closure)))
-	data[stackRoomWord], data[callRoomWord] = uint64(len(m.Stack)), uint64(m.CallRoom)
-	data[stampWord], data[stampMaskWord] = m.Stamp, m.StampMask
-	n := call(&p.memory.code[e.start], &m.Stack[0], &data[0])
+	given := min(*steps, maxSteps)
+	n, left := call(unsafe.Add(p.runnable, e.start), stack, unsafe.SliceData(p.data), given)
 	if n < 0 {
 		return nil
 	}
-	*steps -= given - int64(data[stepsWord])
+	*steps -= given - left
 	return p.exits[n]
-}
-
-// Hot counts a use of the exit, and reports whether to extend it now. Attempts that fail become rarer.
-func (e *Exit) Hot() bool {
-	e.hits++
-	return e.slots != nil && e.hits/4 >= e.tried
-}
-
-// Extend compiles a trace from the exit that m has just taken, and leads the exit there.
-func (p *Program) Extend(e *Exit, m *Machine) {
-	e.tried = e.hits
-	if e.chain >= maxChain {
-		e.Reason, e.slots = "the types of the values change too often", nil
-	} else if p.compile(e, m).Valid() {
-		e.Reason, e.slots, e.jumps = "", nil, nil
-	}
 }
 
 const traceAlignment = 16
@@ -248,12 +229,12 @@ func (p *Program) compile(from *Exit, m *Machine) (none Entry) {
 	if !p.install(t, from.jumps) {
 		return none
 	}
-	return Entry{int32(t.origin), int32(t.work)}
+	return Entry{start: int32(t.origin)}
 }
 
 func (p *Program) install(t *trace, jumps []int) bool {
 	code := p.memory.code
-	p.runnable = false
+	p.runnable = nil
 	err := protect(code, true)
 	if err == nil {
 		copy(code[p.size:], t.code)
@@ -267,7 +248,7 @@ func (p *Program) install(t *trace, jumps []int) bool {
 		p.vm.Failures++
 		return false
 	}
-	p.runnable, p.size, p.exits = true, (t.here()+traceAlignment-1)&^(traceAlignment-1), append(p.exits, t.exits...)
+	p.runnable, p.size, p.exits = unsafe.Pointer(&code[0]), (t.here()+traceAlignment-1)&^(traceAlignment-1), append(p.exits, t.exits...)
 	p.memory.charge(len(t.code) + t.metadata)
 	p.vm.Traces++
 	return true
@@ -283,7 +264,7 @@ func (p *Program) constant(bits uint64) place {
 	return at
 }
 
-// pointer is constant for an object, which then lives as long as the program. It must not be one that a run has created.
+// pointer is constant for an object, which then lives as long as the program. It must not lie in memory that a later run reuses.
 func (p *Program) pointer(object unsafe.Pointer) place {
 	p.kept[object] = true
 	return p.constant(uint64(uintptr(object)))

@@ -6,6 +6,7 @@ package jit
 // that fails after the result was computed still finds the operands.
 
 import (
+	"iter"
 	"math"
 	"math/bits"
 )
@@ -47,10 +48,23 @@ type slot struct {
 	kind  kind
 	dirty bool  // the Lua stack does not have the value yet
 	bits  uint8 // of an integer: -2^bits <= n < 2^bits
-	at    place // a machine register, the slot's own home or a constant
+	at    place // a machine register, the slot's own home, a constant, or stacked
 }
 
-func (s slot) constant() bool { return s.at >= firstConstant }
+// stacked is the place of a value whose kind is known, but which is only on the Lua stack.
+const stacked = ax
+
+func (s slot) constant() bool   { return s.at >= firstConstant }
+func (s slot) stacked() bool    { return s.kind.payload() && s.at == stacked }
+func (s slot) inRegister() bool { return s.at != stacked && s.at.register() }
+
+// registersIn iterates over a set of registers.
+func registersIn(set uint32) iter.Seq[place] {
+	return func(yield func(place) bool) {
+		for ; set != 0 && yield(place(bits.TrailingZeros32(set))); set &= set - 1 {
+		}
+	}
+}
 
 // A value is an operand or a result.
 type value struct {
@@ -131,11 +145,31 @@ func (t *trace) peek(n int) value {
 	s := &t.slots[n]
 	if s.kind == unknown {
 		*s = t.narrowIfLikely(t.load(onStack(n), t.samples[n])).slot
+	} else if s.stacked() {
+		t.fetch(n)
 	}
 	if s.at.register() {
 		t.pin(s.at)
 	}
 	return value{*s, t.samples[n], s}
+}
+
+// fetch loads a stacked slot into a register. It preserves AX and DX.
+func (t *trace) fetch(n int) {
+	s := &t.slots[n]
+	r := t.allocate(s.kind)
+	if s.at = r; !s.kind.number() {
+		t.op(load, r, onStack(n))
+		return
+	}
+	t.op(load, cx, onStack(n).tag())
+	t.unary(not, cx, 0)
+	if s.kind == isFloat {
+		t.op(toXMM, r, cx)
+	} else {
+		t.op(toXMM, x0, cx)
+		t.op(cvttsd2si, r, x0)
+	}
 }
 
 // get returns the value of a slot, in a register or as a constant.
@@ -166,7 +200,7 @@ func (t *trace) inRegister(v value) place {
 
 // set assigns to a slot. A variable that closures can see is written to the stack at once.
 func (t *trace) set(n int, v value) {
-	v.dirty = true
+	v.dirty = v.kind != unknown // else it is on the stack
 	t.slots[n], t.samples[n] = v.slot, v.sample
 	if t.captured(n) {
 		t.flush(n)
@@ -205,7 +239,7 @@ func (t *trace) load(from address, sample Value) value {
 	switch {
 	case !kindOf(sample).payload():
 		return t.literal(sample)
-	case intrinsicOf(sample).compiles():
+	case compiles(sample):
 		t.guardSame(from, t.pointer(sample.P))
 		return t.literal(sample)
 	}

@@ -5,7 +5,7 @@ package jit
 import (
 	"runtime"
 	"syscall"
-	_ "unsafe" // for go:linkname
+	"unsafe"
 
 	"golang.org/x/sys/cpu"
 )
@@ -57,11 +57,11 @@ var writeBarrier struct {
 //go:norace
 func Paused() bool { return writeBarrier.enabled }
 
-func call(code *byte, stack *Value, data *uint64) int {
-	return enter(code, stack, data, &writeBarrier.enabled)
+func call(code unsafe.Pointer, stack *Value, data *uint64, steps int64) (exit int, left int64) {
+	return enter(code, stack, data, steps, &writeBarrier.enabled)
 }
 
 // enter returns the number of the exit, or -1 if the collector is marking. The check is in assembly, where Go does not preempt.
 //
 //go:noescape
-func enter(code *byte, stack *Value, data *uint64, marking *bool) int
+func enter(code unsafe.Pointer, stack *Value, data *uint64, steps int64, marking *bool) (exit int, left int64)

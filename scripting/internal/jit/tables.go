@@ -2,10 +2,7 @@ package jit
 
 // Tables, globals and upvalues. A lookup leaves the address of the value in AX. Adding a key is left to Go.
 
-import (
-	"slices"
-	"unsafe"
-)
+import "unsafe"
 
 const (
 	hasMetatable refusal = "it may call a metamethod"
@@ -144,11 +141,10 @@ func (t *trace) lookupString(table place, sample *Table, key value, node *Node) 
 	})
 }
 
-// builtin returns a field that never changes: an intrinsic or a standard library in a read-only table.
-func (t *trace) builtin(table *Table, key value) (value, bool) {
-	if table != nil && table.Stamp&Frozen != 0 && key.constant() && key.kind == isString {
-		v := t.sampleAt(t.vm.Find(table, key.sample))
-		if intrinsicOf(v) != NoIntrinsic || v.N == TagTable && slices.Contains(t.vm.Libraries[:], (*Table)(v.P)) {
+// constantField returns a field that never changes.
+func (t *trace) constantField(table *Table, key value) (value, bool) {
+	if key.constant() {
+		if v, ok := t.vm.Constant(table, key.sample); ok {
 			return t.literal(v), true
 		}
 	}
@@ -156,12 +152,15 @@ func (t *trace) builtin(table *Table, key value) (value, bool) {
 }
 
 func (t *trace) index(object, key value) value {
-	if object.kind == isHandle {
-		return t.loadElement(t.element(object, key, false))
+	switch {
+	case object.kind == isHandle && key.kind == isString:
+		return t.narrowIfLikely(t.loadElement(t.numberField(object, key)))
+	case object.kind == isHandle:
+		return t.loadElement(t.element(object, key))
 	}
 	t.require(object.kind == isTable, notTable)
 	if object.constant() {
-		if v, ok := t.builtin((*Table)(object.sample.P), key); ok {
+		if v, ok := t.constantField((*Table)(object.sample.P), key); ok {
 			return v
 		}
 	}
@@ -196,9 +195,14 @@ func (t *trace) rawGet(table place, sample *Table, key value) value {
 }
 
 func (t *trace) setIndex(object, key, v value) {
-	if object.kind == isHandle {
+	switch {
+	case object.kind == isHandle && key.kind == isString:
+		v = t.storable(F64, v)
+		t.storeElement(t.numberField(object, key), v)
+		return
+	case object.kind == isHandle:
 		v = t.storable(t.view(object).Element, v)
-		t.storeElement(t.element(object, key, true), v)
+		t.storeElement(t.element(object, key), v)
 		return
 	}
 	t.require(object.kind == isTable, notTable)
@@ -236,13 +240,13 @@ func (t *trace) writeBarrier(object place, stampOffset int32) {
 }
 
 func (t *trace) method(object, key value) value {
-	methods := t.vm.Libraries[2]
+	methods := t.vm.Strings
 	switch object.kind {
 	case isString:
 	case isHandle:
 		methods = (*Userdata)(object.sample.P).Methods
 		t.require(methods != nil, hasMetatable)
-		t.guardSame(field(object.at, handleMethods), t.pointer(unsafe.Pointer(methods)))
+		t.guardSame(field(t.inRegister(object), handleMethods), t.pointer(unsafe.Pointer(methods)))
 	default:
 		return t.index(object, key)
 	}
@@ -253,19 +257,16 @@ func (t *trace) method(object, key value) value {
 }
 
 func (t *trace) length(v value) value {
-	t.require(v.kind == isString || v.kind == isTable || v.kind == isHandle, hasMetatable)
+	if v.kind == isHandle {
+		return t.viewLength(v, t.arrayElement(v))
+	}
+	t.require(v.kind == isString || v.kind == isTable, hasMetatable)
 	object, r := t.inRegister(v), t.result(isInt, Value{})
 	r.bits = 32
-	switch v.kind {
-	case isString:
+	if v.kind == isString {
 		r.sample = number(float64((*String)(v.sample.P).Size))
 		t.op(load, r.at, field(object, stringSize))
-	case isHandle:
-		r.sample = number(float64(t.guardView(v, false).Len))
-		t.op(load, r.at, field(object, viewLen))
-		t.op(test, r.at, r.at)
-		t.delegate(equal, closedView)
-	default:
+	} else {
 		r.sample = number(float64(t.vm.Length((*Table)(v.sample.P))))
 		t.border(r.at, object)
 	}
@@ -307,6 +308,10 @@ func (t *trace) border(low, table place) {
 
 // closure loads the running function into AX, and returns its sample.
 func (t *trace) closure() *Closure {
+	if f := t.Frame.closure; f != nil {
+		t.move(ax, t.pointer(unsafe.Pointer(f)))
+		return f
+	}
 	if t.Frame == t.Root {
 		t.op(load, ax, word(closureWord))
 		return t.machine.Closure
@@ -318,7 +323,7 @@ func (t *trace) closure() *Closure {
 
 func (t *trace) global(name value) value {
 	sample := t.closure().Env
-	if v, ok := t.builtin(sample, name); ok {
+	if v, ok := t.constantField(sample, name); ok {
 		t.guardSame(field(ax, closureEnv), t.pointer(unsafe.Pointer(sample)))
 		return v
 	}
@@ -337,6 +342,15 @@ func (t *trace) upvalue(n int, writes bool) *Value {
 	}
 	t.op(load, ax, field(ax, 0))
 	return (*(**Upvalue)(unsafe.Add(sample.Ups, 8*n))).V
+}
+
+func (t *trace) getUpvalue(n int) value {
+	if f := t.Frame.closure; f != nil {
+		if v, ok := t.vm.ConstantUpvalue(f, n); ok {
+			return t.literal(v)
+		}
+	}
+	return t.narrowIfLikely(t.load(field(ax, 0), t.sampleAt(t.upvalue(n, false))))
 }
 
 func (t *trace) setUpvalue(n int, v value) {

@@ -1,11 +1,6 @@
 package jit
 
-// Following a path through the bytecode: instructions, branches and exits.
-
-import (
-	"slices"
-	"unsafe"
-)
+// Following a path through the bytecode: instructions and branches.
 
 // A trace is one compilation.
 type trace struct {
@@ -21,17 +16,18 @@ type trace struct {
 	lastUse [firstHome]int
 
 	merged   bool // the current instruction needs no version, or has got one
+	resumed  bool // it follows an exit. It gets a version, so that the exits of one instruction share what follows
 	chain    int  // its alternatives so far
+	room     room // that the trace has checked since its last version
 	work     int
 	exits    []*Exit
 	shared   *Exit // of the current instruction's last guard
-	final    map[*Exit]bool
-	metadata int // bytes
+	metadata int   // bytes
 }
 
 func newTrace(p *Program, from *Exit, m *Machine) *trace {
 	t := &trace{assembler: assembler{origin: p.size}, Program: p, Position: from.Position, machine: m, merged: from.merged,
-		chain: from.chain, work: from.Work, stored: map[*Value]Value{}, final: map[*Exit]bool{}}
+		chain: from.chain, work: from.Work, stored: map[*Value]Value{}, resumed: from.resumed}
 	copy(t.slots[:], from.slots)
 	copy(t.samples[:], m.Stack)
 	return t
@@ -48,16 +44,16 @@ func (t *trace) follow() string {
 	for n := 0; ; n++ {
 		t.dropDead(t.slots[:], t.PC)
 		switch p := t.point(); {
-		case n == maxTrace, p.loop == nil && t.Frame == t.Root:
+		case n == maxTrace, t.finishes(t.PC):
 			t.leave(always, t.PC)
 			return ""
-		case !t.merged && (p.header || p.arrivals > 1):
+		case !t.merged && (p.header || p.arrivals > 1 || t.resumed):
 			if t.merge() {
 				return ""
 			}
-			t.chain = 0
+			t.chain, t.room = 0, room{}
 		}
-		t.merged, t.pinned, t.shared = true, 0, nil
+		t.merged, t.resumed, t.pinned, t.shared = true, false, 0, nil
 		if reason := t.try(); reason != "" {
 			if n == 0 && retry {
 				return reason
@@ -122,7 +118,7 @@ func (t *trace) instruction(i Instruction) int {
 			t.set(n, t.literal(Value{}))
 		}
 	case GetUpval:
-		t.set(a, t.narrowIfLikely(t.load(field(ax, 0), t.sampleAt(t.upvalue(i.B, false)))))
+		t.set(a, t.getUpvalue(i.B))
 	case SetUpval:
 		t.setUpvalue(i.B, t.get(a))
 	case GetGlobal:
@@ -208,7 +204,7 @@ func (t *trace) goTo(pc int) int {
 		t.point().compiled = true
 		t.unary(subImm, stepsReg, 1)
 		e := t.leave(lessEqual, pc)
-		e.SliceEnds, t.final[e] = true, true
+		e.Kind, e.final = SliceEnds, true
 	}
 	return pc
 }
@@ -266,60 +262,4 @@ func (t *trace) forLoop(a, body int) int {
 	t.set(a, index)
 	t.set(a+3, index)
 	return t.goTo(body)
-}
-
-// leave emits a jump to a new exit, at an instruction of the current function.
-func (t *trace) leave(when condition, pc int) *Exit {
-	e := &Exit{Position: Position{t.Frame, pc, t.Top}, Work: t.work, slots: slices.Clone(t.slots[:t.extent()]), jumps: []int{t.jump(when)}}
-	t.dropDead(e.slots, pc)
-	if t.Frame == t.Root && t.Frame.function.points[pc].loop == nil {
-		e.Finished, t.final[e] = true, true
-	}
-	t.exits = append(t.exits, e)
-	return e
-}
-
-// guard abandons the current instruction under a condition. Another trace may then compile it differently.
-func (t *trace) guard(fails condition) {
-	if e := t.shared; e != nil && slices.Equal(e.slots, t.slots[:t.extent()]) {
-		e.jumps = append(e.jumps, t.jump(fails))
-		return
-	}
-	t.shared = t.leave(fails, t.PC)
-	t.shared.merged, t.shared.chain = t.merged, t.chain+1
-}
-
-func (t *trace) guardOutcome(o outcome) {
-	if o.holds {
-		o.when ^= 1
-	}
-	t.guard(o.when)
-}
-
-// delegate is guard for a condition that only Go can handle.
-func (t *trace) delegate(when condition, reason string) *Exit {
-	e := t.leave(when, t.PC)
-	e.Reason, t.final[e] = reason, true
-	return e
-}
-
-// emitExits appends the code of the trace's exits.
-func (t *trace) emitExits() {
-	for i, e := range t.exits {
-		t.land(e.jumps...)
-		for n, s := range e.slots {
-			if s.dirty {
-				t.store(onStack(n), s, s.kind == isNil)
-			}
-		}
-		if e.refund > 0 {
-			t.unary(addImm, stepsReg, e.refund)
-		}
-		t.unary(movImm, ax, int32(len(t.Program.exits)+i))
-		t.ret()
-		if t.final[e] {
-			e.slots, e.jumps = nil, nil
-		}
-		t.metadata += int(unsafe.Sizeof(*e)) + len(e.slots)*int(unsafe.Sizeof(slot{}))
-	}
 }

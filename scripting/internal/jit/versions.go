@@ -76,8 +76,13 @@ func (t *trace) adapt(slots []slot) {
 			t.forget(n)
 			continue
 		}
-		if s.kind == unknown {
+		switch {
+		case s.kind == unknown:
 			*s = t.load(onStack(n), t.samples[n]).slot
+		case s.stacked() && want.stacked() && s.kind == want.kind:
+			continue
+		case s.stacked():
+			t.fetch(n)
 		}
 		switch {
 		case want.kind == isInt:
@@ -102,7 +107,7 @@ func (t *trace) shuffle(slots []slot) {
 	type transfer struct{ to, from place }
 	var pending []transfer
 	for n, want := range slots {
-		if from := t.slots[n].at; want.kind.payload() && from != want.at {
+		if from := t.slots[n].at; want.kind.payload() && !want.stacked() && from != want.at {
 			pending = append(pending, transfer{want.at, from})
 		}
 	}
@@ -135,7 +140,7 @@ func (t *trace) prepareLoop() {
 		if p.loop.reads.has(n-base) && p.live.has(n-base) {
 			t.peek(n)
 		}
-		if s := t.slots[n]; s.kind.payload() && s.at.register() && !p.loop.writes.has(n-base) {
+		if s := t.slots[n]; s.inRegister() && !p.loop.writes.has(n-base) {
 			t.relocate(n, home(n))
 		}
 	}
@@ -158,25 +163,30 @@ func (t *trace) separate(n int) {
 	}
 }
 
-// generalize drops what other paths are unlikely to share: constants other than intrinsics, ranges, and equal values.
+// generalize drops what other paths are unlikely to share: constants other than functions, ranges, and equal values.
 func (t *trace) generalize() {
 	var taken uint32
 	l := t.point().loop
 	for n := range t.extent() {
 		s, r := &t.slots[n], n-t.Frame.Base
-		if s.constant() && s.kind != isNative || s.kind.payload() && s.at.register() && taken>>s.at&1 != 0 {
-			if l == nil || l.reads.has(r) {
+		if s.constant() && s.kind != isNative && s.kind != isClosure || s.inRegister() && taken>>s.at&1 != 0 {
+			switch {
+			case l != nil && l.reads.has(r), l == nil && s.dirty:
 				t.separate(n)
-			} else {
+			case s.dirty:
 				t.relocate(n, home(n))
+			default:
+				s.at = stacked
 			}
 		}
-		if s.at.register() {
+		if s.inRegister() {
 			taken |= 1 << s.at
 		}
 		if s.kind != unknown {
 			s.bits = intBits
-			s.dirty = s.dirty || l != nil && l.writes.has(r) && !t.captured(n) // or each path that assigns it would have to store it
+		}
+		if s.kind != unknown && !s.stacked() && l != nil && l.writes.has(r) && !t.captured(n) {
+			s.dirty = true // or each path that assigns it would have to store it
 		}
 	}
 }

@@ -102,6 +102,9 @@ func (hs *API) newScratch(c *lua.Call, n int) *bufferHandle {
 // resizeScratch keeps the bytes in a string that Lua never sees, so that they count for the memory limit while they are reachable.
 func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
 	old, grown, v := len(b.bytes), b.bytes, lua.Nil
+	if old > 0 { // an empty buffer has no view
+		c.State().CloseViews()
+	}
 	if n > cap(grown) {
 		v, grown = c.AllocString(max(n, min(old+old/2, engine.MaxModuleBuffer)))
 		c.State().AppendBytes(grown[:0], b.bytes)
@@ -380,28 +383,6 @@ func (hs *API) setElement(c *lua.Call) int {
 	a.Type.Put(hs.patch(c, a.buffer, a.offset, a.Type.Size()), w)
 	hs.changed(c, a.buffer, a.Type.Size())
 	return 0
-}
-
-// Element implements lua.Sequence.
-func (a *arrayHandle) Element(i int) (lua.Value, bool) {
-	b, at := a.buffer.Peek(), a.offset+(i-1)*a.Stride
-	if i < 1 || i > a.Len || a.Type == array.I64 || a.offset+a.Span() > len(b) {
-		return lua.Nil, false
-	}
-	return lua.Number(a.Type.Number(a.Type.Get(b[at:]))), true
-}
-
-// SetElement implements lua.Sequence.
-func (a *arrayHandle) SetElement(i int, v lua.Value) bool {
-	w, ok := toWord(v, a.Type)
-	if !ok || i < 1 || i > a.Len || a.offset+a.Span() > len(a.buffer.Peek()) {
-		return false
-	}
-	b := a.buffer.Poke(a.offset+(i-1)*a.Stride, a.Type.Size())
-	if b != nil {
-		a.Type.Put(b, w)
-	}
-	return b != nil
 }
 
 // exactInteger returns n as a number if that is exact, else as an int64.

@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/jit"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -31,10 +32,7 @@ type scalar struct {
 	least, most int
 }
 
-const (
-	maxProbes      = 4096
-	bufferOverhead = 48 // bytes of a buffer that is not empty, besides its content
-)
+const bufferOverhead = 48 // bytes of a buffer that is not empty, besides its content
 
 func (hs *API) bufferMethods() []lua.Function {
 	list := []lua.Function{
@@ -117,33 +115,6 @@ func (hs *API) changed(c *lua.Call, b *bufferHandle, n int) {
 	} else {
 		c.Steps(n / bytesPerStep)
 	}
-}
-
-// Peek implements lua.Memory.
-func (b *bufferHandle) Peek() []byte {
-	h := b.value
-	if h == nil {
-		return b.bytes
-	}
-	if !h.current() {
-		return nil
-	}
-	return h.m.Buffer(b.id)
-}
-
-// Poke implements lua.Memory. It leaves the checks of limits to the natives.
-func (b *bufferHandle) Poke(at, n int) []byte {
-	h := b.value
-	switch {
-	case at+n > len(b.Peek()), b.constant:
-		return nil
-	case h == nil:
-		return b.bytes[at : at+n]
-	case !h.writable || h.frame.unsettled >= settleAfter:
-		return nil
-	}
-	h.wroteQuickly()
-	return h.m.Edit(b.id, at, at+n)[at : at+n]
 }
 
 // patch returns n bytes of a buffer for the caller to change.
@@ -302,38 +273,53 @@ func (hs *API) bufferSetBit(c *lua.Call) int {
 	return 0
 }
 
+// probeBatch is how many bits a probe reads without a branch on them, so that the cache misses overlap.
+const probeBatch = 8
+
+// allSet is the jit.Leaf of a probe that sets nothing. It returns 2 if the bitmap is too short.
+//
+//go:nosplit
+func allSet(bitmap []byte, n, modulus, next, step uint64) uint64 {
+	if modulus == 0 || (modulus+7)/8 > uint64(len(bitmap)) {
+		return 2
+	}
+	all := byte(1)
+	for probes := uint64(0); probes < n && (all != 0 || probes%probeBatch != 0); probes++ {
+		if i := next % modulus; i/8 < uint64(len(bitmap)) { // always, but Go would add a panic
+			all &= bitmap[i/8] >> (i % 8)
+		}
+		next += step
+	}
+	return uint64(all)
+}
+
 // bufferProbe is buffer:probe(n, modulus, a, b, [set]), where a and b are two halves each.
 func (hs *API) bufferProbe(c *lua.Call) int {
-	b, n, modulus := checkBuffer(c), checkInteger(c, 2, 0, maxProbes), checkInteger(c, 3, 1, signature.MaxInteger)
+	b, n, modulus := checkBuffer(c), checkInteger(c, 2, 0, jit.MaxCount), checkInteger(c, 3, 1, signature.MaxInteger)
 	next, step, set := check64(c, 4), check64(c, 6), c.Arg(8).Truthy()
 	c.Steps(n)
 	buf, changed := hs.view(c, b, 0, (modulus+7)/8), 0
-	if set {
-		hs.checkWritable(c, b)
+	if !set {
+		return c.Return1(lua.Bool(allSet(buf, uint64(n), uint64(modulus), next, step) == 1))
 	}
-	var zeros [8]uint64
+	hs.checkWritable(c, b)
+	var zeros [probeBatch]uint64
 	for ; n > 0; n -= len(zeros) {
 		found := 0
-		for range min(n, len(zeros)) { // without a branch on the bits, so that the cache misses overlap
+		for range min(n, len(zeros)) {
 			i := next % uint64(modulus)
 			next += step
 			zeros[found] = i
 			found += int(^buf[i/8] >> (i % 8) & 1)
 		}
-		if found == 0 {
-			continue
-		}
-		if !set {
-			return c.Return1(lua.Bool(false))
-		}
 		if changed += found; b.value == nil {
 			for _, i := range zeros[:found] {
 				buf[i/8] |= 1 << (i % 8)
 			}
-			continue
+		} else if found > 0 {
+			b.value.m.SetBits(b.id, zeros[:found])
+			buf = b.value.m.Buffer(b.id)
 		}
-		b.value.m.SetBits(b.id, zeros[:found])
-		buf = b.value.m.Buffer(b.id)
 	}
 	if changed > 0 {
 		hs.changed(c, b, changed*modulePage)

@@ -56,7 +56,7 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 	d.Require(signature.IsName(m.Name), "name"+nameRule)
 	d.Require(m.Category == "" || signature.IsName(m.Category), "category"+nameRule)
 	hs.Open()
-	api := luaarg.Natives(hs.state, append(arithmetic(), []lua.Function{
+	api := luaarg.Natives(hs.state, slices.Concat(arithmetic(), hs.arrayFunctions(), []lua.Function{
 		{Name: "type", Fn: func(c *lua.Call) int { return hs.declareType(c, lib, m) }},
 		{Name: "parameter", Fn: func(c *lua.Call) int { return hs.declareParameter(c, lib, m) }},
 		{Name: "check", Fn: hs.check},
@@ -73,11 +73,11 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "now", Fn: hs.now},
 		{Name: "from_primary", Fn: hs.fromPrimary},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.run.Frames.Command(c).Proto)) }},
-	}...))
-	for _, f := range append(hs.arrayFunctions(), more...) {
+	}))
+	markFunctions(api)
+	for _, f := range more {
 		hs.state.SetField(api, f.Name, hs.state.NewNative(f.Name, f.Fn))
 	}
-	setFunctionShortcuts(api)
 	ok := hs.state.NewTable(0, 1)
 	hs.state.SetField(ok, "ok", hs.state.Intern("OK"))
 	hs.state.SetField(api, "OK", lua.TableValue(ok))

@@ -78,31 +78,6 @@ func fieldBits(b []byte, at int) uint64 {
 
 func fieldAt(b []byte, at int) lua.Value { return lua.Number(math.Float64frombits(fieldBits(b, at))) }
 
-// current reports whether live would return the value as it is.
-func (h *valueHandle) current() bool {
-	return h.frame == h.vm.run.Frames.Top && h.stamp == h.vm.stamp() && h.m.Exists()
-}
-
-// Fields implements lua.Structure.
-func (h *valueHandle) Fields() *lua.Fields { return &h.fields }
-
-// PeekFields implements lua.Structure.
-func (h *valueHandle) PeekFields() ([]byte, bool) {
-	if !h.current() {
-		return nil, false
-	}
-	return h.m.Buffer(0), true
-}
-
-// PokeField implements lua.Structure. It leaves the checks of limits to setField.
-func (h *valueHandle) PokeField(at int) []byte {
-	if !h.writable || !h.current() || h.frame.unsettled >= settleAfter {
-		return nil
-	}
-	h.wroteQuickly()
-	return h.m.Edit(0, at, at+fieldBytes)
-}
-
 // shortField is the length up to which the VM reads and writes a string field without a native, which would draw steps for it.
 const shortField = 4*bytesPerStep - 1
 
@@ -116,7 +91,7 @@ func (t *Type) fieldNamed(name []byte) int {
 	return -1
 }
 
-// Field implements lua.Record for tables, and the fields that are no numbers.
+// Field implements lua.Record for tables, and the fields that the view does not have.
 func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	if !h.current() {
 		return lua.Nil, false
@@ -124,6 +99,8 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	switch i, s := h.typ.fieldNamed(name.Bytes()), h.vm.state; {
 	case i < 0:
 		return h.keptTable(h.typ.table(name.Bytes()))
+	case h.typ.fieldTypes[i] == numberField:
+		return fieldAt(h.m.Buffer(0), i*fieldBytes), true
 	case h.typ.fieldTypes[i] == int64Field && s.Affords(fieldBytes):
 		return s.NewInt64(int64(fieldBits(h.m.Buffer(0), i*fieldBytes))), true
 	case h.typ.fieldTypes[i] == stringField:
@@ -134,9 +111,9 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	return lua.Nil, false
 }
 
-// SetField implements lua.MutableRecord for the same fields. It declines where setField would check a limit.
+// SetField implements lua.MutableRecord for the fields that are no numbers. It declines where setField would check a limit.
 func (h *valueHandle) SetField(name, v lua.Value) bool {
-	if !h.writable || !h.current() || h.frame.unsettled >= settleAfter {
+	if h.vm.state.CloseViews(); !h.writable || !h.current() || h.frame.unsettled >= settleAfter {
 		return false
 	}
 	switch i := h.typ.fieldNamed(name.Bytes()); {

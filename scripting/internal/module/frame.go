@@ -84,7 +84,6 @@ func (u *Frames) Pop(kept bool) {
 	f := u.Top
 	for _, h := range f.values[:f.opened] {
 		h.frame, h.key, h.opened, h.m = nil, nil, nil, engine.ModuleValue{}
-		h.fields.Close()
 	}
 	for i := 0; i < len(f.Args); i++ { // clear, and so a range loop, costs more for a few pointers
 		f.Args[i] = lua.Nil

@@ -39,7 +39,7 @@ func (hs *API) mapMethods() []lua.Function {
 // valueMap is value:map(n).
 func (hs *API) valueMap(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, stringFields-1)
-	return c.Return1(keptHandle(&h.maps, id, func() lua.Value {
+	return c.Return1(keptHandle(&h.parts.Maps, id, func() lua.Value {
 		return hs.state.NewHandle(&mapHandle{h, engine.MapID(id)}, hs.entries.meta, hs.entries.methods)
 	}))
 }

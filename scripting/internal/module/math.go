@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/murmur"
+	"github.com/evald/evald/scripting/internal/jit"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -23,13 +24,32 @@ func arithmetic() []lua.Function {
 		{Name: "xxh3", Fn: func(c *lua.Call) int { return return64(c, xxh3.HashSeed(checkHashed(c), check64(c, 2))) }},
 		{Name: "number", Fn: number},
 		{Name: "numbers", Fn: numbers},
-		{Name: "add64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)+check64(c, 3)) }},
-		{Name: "mul64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)*check64(c, 3)) }},
-		{Name: "xor64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)^check64(c, 3)) }},
+		{Name: "add64", Fn: binary64(add64)}, {Name: "mul64", Fn: binary64(mul64)}, {Name: "xor64", Fn: binary64(xor64)},
 		{Name: "mod64", Fn: func(c *lua.Call) int {
-			return c.Return1(lua.Int(int(check64(c, 1) % uint64(checkInteger(c, 3, 1, signature.MaxInteger)))))
+			return c.Return1(lua.Int(int(mod64(check64(c, 1), uint64(checkInteger(c, 3, 1, signature.MaxInteger))))))
 		}},
 	}
+}
+
+func binary64(op func(a, b uint64) uint64) lua.Native {
+	return func(c *lua.Call) int { return return64(c, op(check64(c, 1), check64(c, 3))) }
+}
+
+//go:nosplit
+func add64(a, b uint64) uint64 { return a + b }
+
+//go:nosplit
+func mul64(a, b uint64) uint64 { return a * b }
+
+//go:nosplit
+func xor64(a, b uint64) uint64 { return a ^ b }
+
+//go:nosplit
+func mod64(a, b uint64) uint64 {
+	if b == 0 { // never, but Go would add a panic
+		return 0
+	}
+	return a % b
 }
 
 // number is module.number(s).
@@ -70,7 +90,7 @@ func strictNumber(b []byte, x float64, ok bool) lua.Value {
 
 func checkHashed(c *lua.Call) []byte {
 	b := c.CheckBytes(1)
-	c.Steps(len(b) / 16)
+	c.Steps(len(b) / jit.TextPerStep)
 	return b
 }
 

@@ -33,12 +33,12 @@ type valueHandle struct {
 	stamp    uint64 // API.stamp when m was looked up
 	writable bool
 	self     lua.Value
-	fields   lua.Fields
+	parts    lua.Parts
 
-	buffers, maps, vectors []lua.Value             // handles by id, of the low ones
-	tables, slices         []lua.Value             // handles by position
-	sliced                 int                     // slices in use
-	complete               map[byte]*vectors.Index // by set, for links in rdb.save
+	vectors        []lua.Value             // handles by id, of the low ones, as in parts
+	tables, slices []lua.Value             // handles by position
+	sliced         int                     // slices in use
+	complete       map[byte]*vectors.Index // by set, for links in rdb.save
 }
 
 // class has the tables that the handles of one kind share.
@@ -75,7 +75,7 @@ func (hs *API) Open() {
 		luaarg.Natives(s, hs.sliceMethods())}
 	hs.openArrays()
 	hs.openOptions()
-	hs.setMethodShortcuts()
+	hs.markMethods()
 	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries, hs.vectors, hs.table, hs.index, hs.slice} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
@@ -87,6 +87,7 @@ func (hs *API) newValueHandle(f *Frame) *valueHandle {
 	if f.opened == len(f.values) {
 		h := &valueHandle{vm: hs}
 		h.self = hs.state.NewHandle(h, hs.value.meta, hs.value.methods)
+		h.self.SetParts(&h.parts)
 		f.values = append(f.values, h)
 	}
 	h := f.values[f.opened]
@@ -125,7 +126,12 @@ func (hs *API) openTaped(c *lua.Call, k *frameKey, t *Type) error {
 	return err
 }
 
-func (h *valueHandle) setType(t *Type) { h.typ, h.fields.Offsets = t, t.offsets }
+func (h *valueHandle) setType(t *Type) {
+	if h.typ != t {
+		h.typ = t
+		h.self.SetOffsets(t.offsets)
+	}
+}
 
 // openValue is Type.open(key) if strict is set, else Type.find(key).
 func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
@@ -143,6 +149,9 @@ func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
 	}
 	if h.m.Version() != t.Version {
 		hs.upgrade(c, h)
+	}
+	if t.offsets.HasHashPart() {
+		hs.state.OpenView(h.self)
 	}
 	return c.Return1(h.self)
 }
@@ -218,8 +227,9 @@ func (hs *API) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 	return &h.m
 }
 
-// mutable is live for a change.
+// mutable is live for a change, which may move the value's bytes.
 func (hs *API) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
+	hs.state.CloseViews()
 	m := hs.live(c, h)
 	if !h.writable {
 		hs.requireWritable(c, h)
@@ -260,7 +270,7 @@ func checkValue(c *lua.Call) *valueHandle {
 // valueBuffer is value:buffer(n).
 func (hs *API) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
-	return c.Return1(keptHandle(&h.buffers, id, func() lua.Value {
+	return c.Return1(keptHandle(&h.parts.Buffers, id, func() lua.Value {
 		return hs.state.NewHandle(&bufferHandle{value: h, id: uint32(id)}, hs.buffer.meta, hs.buffer.methods)
 	}))
 }
@@ -317,16 +327,20 @@ const settleAfter = 8 << 10
 func (hs *API) wrote(c *lua.Call, n int) {
 	f := hs.run.Frames.Top
 	f.unsettled += n + modulePage
-	if f.unsettled < settleAfter {
-		return
+	if f.unsettled >= settleAfter {
+		hs.settle(f)
+		c.Steps(n / bytesPerStep)
 	}
-	if f.Cmd.Signature != nil || f.inScript {
+}
+
+// settle checks the limits on what the run has written. It may stop or preempt the run.
+func (hs *API) settle(f *Frame) {
+	if hs.state.CloseViews(); f.Cmd.Signature != nil || f.inScript {
 		hs.CheckUnit(f)
 		hs.host.CountHeld()
 		hs.state.Settle()
 	}
 	f.unsettled = 0
-	c.Steps(n / bytesPerStep)
 }
 
 // CheckUnit stops a run that has exceeded max-unit-bytes.

@@ -1,55 +1,117 @@
 package module
 
-// Direct access to buffers and arrays, for the interpreter and for compiled loops: see scripting/lua/view.go.
+// Direct access to fields, buffers and arrays, for the interpreter and for machine code. These methods implement lua.Storage.
+//
+// The natives of the classes that are marked with lua.KeepsViews must close the views before they change a value or move any bytes.
+// API.mutable does that.
 
 import (
 	"unsafe"
 
+	"github.com/evald/evald/internal/journal"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
-// writable returns the bytes that need no Poke, in a buffer of that size. For a stored value they are the page in which Poke has just
-// changed the byte at offset written, because the engine has recorded all of that page for undo and the WAL.
-func (b *bufferHandle) writable(written, size int) (from, to int) {
-	switch {
-	case b.value == nil && !b.constant:
-		return 0, size
-	case written < 0 || written >= size:
-		return 0, 0
-	}
-	from = written &^ (modulePage - 1)
-	return from, min(from+modulePage, size)
+// current reports whether live would return the value as it is.
+func (h *valueHandle) current() bool {
+	return h.frame == h.vm.run.Frames.Top && h.frame != nil && h.stamp == h.vm.stamp() && h.m.Exists()
 }
 
-// View describes the buffer's bytes. written is the offset of the last Poke, or -1.
-func (b *bufferHandle) View(v *jit.View, written int) {
-	bytes := b.Peek()
-	from, to := b.writable(written, len(bytes))
-	v.Element, v.Base, v.Len, v.Stride, v.First, v.Writable = jit.Bytes, nil, len(bytes), 1, from, to-from
-	if len(bytes) > 0 {
-		v.Base = unsafe.Pointer(&bytes[0])
-	}
-}
-
-// View describes the array's elements, if all of them still exist. written is the index from 0 of the last SetElement, or -1.
-func (a *arrayHandle) View(v *jit.View, written int) {
-	*v = jit.View{}
-	v.Element = [...]jit.Element{array.U8: jit.U8, array.U16: jit.U16, array.U32: jit.U32, array.I32: jit.I32,
-		array.F32: jit.F32, array.F64: jit.F64}[a.Type]
-	bytes := a.buffer.Peek()
-	if a.Type == array.I64 || a.Len == 0 || a.offset+a.Span() > len(bytes) {
+func describe(v *jit.View, b []byte, access jit.Access) {
+	if len(b) == 0 {
 		return
 	}
-	v.Base, v.Len, v.Stride = unsafe.Pointer(&bytes[a.offset]), a.Len, a.Stride
-	if written >= 0 {
-		written = a.offset + written*a.Stride
+	v.Base, v.Len, v.Stride, v.Access = unsafe.Pointer(unsafe.SliceData(b)), len(b), 1, access
+	v.Buffer = uintptr(v.Base)
+}
+
+func (h *valueHandle) viewBuffer(v *jit.View, id uint32) {
+	if !h.current() {
+		return
 	}
-	switch from, to := a.buffer.writable(written, len(bytes)); {
-	case to-from == len(bytes):
-		v.Writable = a.Len
-	case to >= a.offset+a.Type.Size(): // the elements that lie wholly inside; sizes fit 32 bits, whose division is faster
-		v.First = int(uint32(max(from-a.offset, 0)+a.Stride-1) / uint32(a.Stride))
-		v.Writable = max(min(int(uint32(to-a.offset-a.Type.Size())/uint32(a.Stride))+1, a.Len)-v.First, 0)
+	switch allowed, journaled := h.m.Writes(); {
+	case !allowed || !h.writable:
+		describe(v, h.m.Buffer(id), jit.ReadOnly)
+	case journaled:
+		describe(v, h.m.Buffer(id), jit.Journaled)
+	default:
+		describe(v, h.m.Buffer(id), jit.Writable)
 	}
 }
+
+func (h *valueHandle) record(id uint32, writes []journal.Word) {
+	h.frame.unsettled += h.m.Record(id, writes) * modulePage
+}
+
+// Element implements lua.Storage. A value's own view is buffer 0.
+func (*valueHandle) Element() jit.Element { return jit.Fields }
+
+// View implements lua.Storage.
+func (h *valueHandle) View(v *jit.View) { h.viewBuffer(v, 0) }
+
+// AllowWrites implements lua.Storage.
+func (h *valueHandle) AllowWrites() bool {
+	if h.writable {
+		h.wroteQuickly()
+		h.m.BeginWrites()
+	}
+	return h.writable
+}
+
+// Record implements lua.Storage.
+func (h *valueHandle) Record(writes []journal.Word) { h.record(0, writes) }
+
+// CheckLimits implements lua.Storage.
+func (h *valueHandle) CheckLimits() {
+	h.frame.unsettled++
+	h.vm.settle(h.frame)
+}
+
+// Element implements lua.Storage.
+func (*bufferHandle) Element() jit.Element { return jit.Bytes }
+
+// View implements lua.Storage.
+func (b *bufferHandle) View(v *jit.View) {
+	switch {
+	case b.value != nil:
+		b.value.viewBuffer(v, b.id)
+	case b.constant:
+		describe(v, b.bytes, jit.ReadOnly)
+	default:
+		describe(v, b.bytes, jit.Writable)
+	}
+}
+
+// AllowWrites implements lua.Storage.
+func (b *bufferHandle) AllowWrites() bool { return b.value != nil && b.value.AllowWrites() }
+
+// Record implements lua.Storage.
+func (b *bufferHandle) Record(writes []journal.Word) { b.value.record(b.id, writes) }
+
+// CheckLimits implements lua.Storage.
+func (b *bufferHandle) CheckLimits() { b.value.CheckLimits() }
+
+// Element implements lua.Storage. An array of i64 has no view.
+func (a *arrayHandle) Element() jit.Element {
+	return [...]jit.Element{array.U8: jit.U8, array.U16: jit.U16, array.U32: jit.U32, array.I32: jit.I32, array.F32: jit.F32,
+		array.F64: jit.F64, array.I64: jit.U8}[a.Type]
+}
+
+// View implements lua.Storage. All elements must still exist.
+func (a *arrayHandle) View(v *jit.View) {
+	if a.buffer.View(v); a.Type == array.I64 || a.Len == 0 || a.offset+a.Span() > v.Len {
+		v.Base, v.Len, v.Access = nil, 0, jit.ReadOnly
+		return
+	}
+	v.Base, v.Len, v.Stride = unsafe.Add(v.Base, a.offset), a.Len, a.Stride
+}
+
+// AllowWrites implements lua.Storage.
+func (a *arrayHandle) AllowWrites() bool { return a.buffer.AllowWrites() }
+
+// Record implements lua.Storage.
+func (a *arrayHandle) Record(writes []journal.Word) { a.buffer.Record(writes) }
+
+// CheckLimits implements lua.Storage.
+func (a *arrayHandle) CheckLimits() { a.buffer.CheckLimits() }
