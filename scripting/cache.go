@@ -32,7 +32,8 @@ type script struct {
 // cache holds the compiled scripts by SHA1.
 type cache struct {
 	bySHA     map[string]*script
-	recent    *list.List // of *script, most recent first
+	latest    [256]*script // of bySHA, the one that was last found with each slotOf; it saves hashing the name
+	recent    *list.List   // of *script, most recent first
 	evicted   uint64
 	bytes     int64
 	longest   int              // source that it has ever had
@@ -46,12 +47,25 @@ func newCache() *cache {
 
 // get finds a script by its SHA1 in lower case, and marks it as used. It does not allocate.
 func (c *cache) get(sha []byte) *script {
-	s := c.bySHA[string(sha)]
-	if s != nil && s.lru != nil {
+	if len(sha) != 2*sha1.Size {
+		return nil
+	}
+	slot := &c.latest[slotOf(sha)]
+	s := *slot
+	if s == nil || s.sha != string(sha) {
+		if s = c.bySHA[string(sha)]; s == nil {
+			return nil
+		}
+		*slot = s
+	}
+	if s.lru != nil {
 		c.recent.MoveToFront(s.lru)
 	}
 	return s
 }
+
+// slotOf returns a script's index in cache.latest. A SHA1 needs no further hashing.
+func slotOf[T string | []byte](sha T) uint8 { return sha[0]*23 + sha[1] }
 
 // add puts a new script into the cache for good.
 func (c *cache) add(s *script) {
@@ -61,6 +75,7 @@ func (c *cache) add(s *script) {
 
 func (c *cache) put(s *script) {
 	c.bySHA[s.sha], s.lru = s, nil // it may come from a flushed cache
+	c.latest[slotOf(s.sha)] = nil
 	c.bytes += s.size()
 	c.longest = max(c.longest, len(s.source))
 }
@@ -82,6 +97,7 @@ func (c *cache) addEvictable(s *script, maxBytes int64) {
 
 func (c *cache) remove(s *script) {
 	delete(c.bySHA, s.sha)
+	c.latest[slotOf(s.sha)] = nil
 	c.bytes -= s.size()
 	if s.lru != nil {
 		c.recent.Remove(s.lru)

@@ -85,7 +85,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	cs.enterLibrary(cb.lib)
 	cs.hook(cb.lib.proto)
 	cs.state.Hold()
-	cs.event, cs.returned = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}, nil
+	cs.event = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}
 	cs.state.Lift()
 	failure := cs.state.CallFunction(cb.callback, cs.onResult, cs.handle)
 	if failure != nil && failure.Stop == errRuntime && u.maxRuntime == limit {
@@ -101,14 +101,22 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 			cs.host.failed(err.Error())
 		}
 	}
-	u.callback = nil
 	env.Mark = env.Nanotime()
 	e.CPUTime = u.meter.Used(env.Mark)
 	u.meter.Stop()
 	cs.host.account(c, env.Mark-u.began)
+	u.callback = nil
 	cs.opt.CallbackEnded(c, env.Mark-u.began)
-	cb.args[2], cs.event = nil, event{cs: cs}
+	cs.forget()
 	return err
+}
+
+// forget drops what belongs to the callback that has run last.
+func (cs *callbacks) forget() {
+	if args := cs.call.Args; args != nil {
+		args[2] = nil // the key
+	}
+	cs.call.Client, cs.call.Args, cs.event, cs.returned = nil, nil, event{cs: cs}, nil
 }
 
 // mayUse keeps a run that has an owner's permissions from running code that someone could replace without the permission to deploy it.

@@ -17,36 +17,35 @@ const maxReplyDepth = 7000
 // reply writes a value that a script returned, by Redis's rules.
 func (r *Runtime) reply(out command.Reply, v lua.Value, depth int) {
 	switch {
-	case v.IsNumber():
-		r.room(0)
-		out.Int(truncate(v.Number()))
 	case v.IsString():
 		r.replyBulk(out, v.Bytes())
+		return
 	case v.IsTable():
-		if depth >= maxReplyDepth {
-			out.Error(textStackLimit)
-			return
-		}
 		r.replyTable(out, v.Table(), depth)
+		return
+	}
+	r.room(0)
+	switch {
+	case v.IsNumber():
+		out.Int(truncate(v.Number()))
+	case v.IsNil():
+		out.Nil()
+	case v.IsBool():
+		r.replyBool(out, v.Truthy())
+	case v.IsInt64():
+		out.Int(v.Int64())
 	default:
-		r.room(0)
-		switch host := v.Host().(type) {
-		case *module.Rows:
-			host.Reply(out, func() { r.room(0) })
-		case *module.Slice:
-			host.Reply(out, func() { r.room(0) }, func(b []byte) { r.replyBulk(out, b) })
-		default:
-			r.replySimple(out, v)
-		}
+		r.replyHandle(out, v)
 	}
 }
 
-func (r *Runtime) replySimple(out command.Reply, v lua.Value) {
-	switch {
-	case v.IsInt64():
-		out.Int(v.Int64())
-	case v.IsBool():
-		r.replyBool(out, v.Truthy())
+// replyHandle replies the rows or the slice behind a module's handle, and null for any other value.
+func (r *Runtime) replyHandle(out command.Reply, v lua.Value) {
+	switch host := v.Host().(type) {
+	case *module.Rows:
+		host.Reply(out, func() { r.room(0) })
+	case *module.Slice:
+		host.Reply(out, func() { r.room(0) }, func(b []byte) { r.replyBulk(out, b) })
 	default:
 		out.Nil()
 	}
@@ -77,16 +76,26 @@ func (r *Runtime) replyBool(out command.Reply, b bool) {
 // replyTable replies a table. The first special field that it has, such as err or map, decides the type of
 // the reply. A table without one is an array. Fields are read without metamethods.
 func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
-	if !t.HasHashPart() {
-		r.replyArray(out, t, depth)
-		return
-	}
 	n := &r.values
-	if key, v := t.OnlyField(); v.IsNumber() && lua.Same(key, n.double) { // lists have many of these
+	switch key, v := t.OnlyField(); {
+	case depth >= maxReplyDepth:
+		out.Error(textStackLimit)
+	case !t.HasHashPart():
+		r.replyArray(out, t, depth)
+	case lua.Same(key, n.ok) && lua.Same(v, n.okText): // most writes reply this
+		r.room(len("OK"))
+		out.Status("OK")
+	case lua.Same(key, n.double) && v.IsNumber(): // lists have many of these
 		r.room(0)
 		out.Double(v.Number())
-		return
+	default:
+		r.replyFields(out, t, depth)
 	}
+}
+
+// replyFields is replyTable for a table that may have any special field.
+func (r *Runtime) replyFields(out command.Reply, t *lua.Table, depth int) {
+	n := &r.values
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
 		if depth == 0 && out == r.run.out {
@@ -143,7 +152,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 // precedes them: inserting it afterwards would move all elements, once for every level of nesting.
 func (r *Runtime) replyArray(out command.Reply, t *lua.Table, depth int) {
 	n, array := 0, t.Array()
-	for n < len(array) && !array[n].IsNil() || n >= len(array) && !t.GetInt(n+1).IsNil() {
+	for n < len(array) && !array[n].IsNil() || n >= len(array) && t.HasHashPart() && !t.GetInt(n+1).IsNil() {
 		n++
 		r.state.Work(1)
 	}

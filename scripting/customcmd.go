@@ -242,15 +242,13 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	frames := u.frames // a calling module's keys and reply rules do not apply here
 	u.frames = module.Frames{Named: frames.Named}
 	defer func() {
-		for u.frames.Top != nil {
-			u.popFrame()
-		}
+		u.popFrames()
 		u.frames = frames
 	}()
 	outer := r.enterNested(cmd)
 	native := outer.native
-	a := r.newArgs(keys, args)
-	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, a.keys, a.argv) })
+	k, a := r.newArgs(keys, args)
+	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, k, a) })
 	results := native.CallMulti(r.state.Global("xpcall"), body, r.errorHandler)
 	ok, v := r.leaveNested(&outer, results)
 	if ok {

@@ -55,7 +55,7 @@ type debugger struct {
 // debugHost finds and runs the code of a session. Runtime implements it.
 type debugHost interface {
 	compile(sha string, src []byte, longest int) (*script, error)
-	runScript(c *command.Ctx, s *script, readOnly bool) error
+	runScript(c *command.Ctx, s *script, n int, readOnly bool) error
 	runFunction(c *command.Ctx, readOnly bool) error
 }
 
@@ -136,7 +136,8 @@ func (dbg *debugger) eval(c *command.Ctx, readOnly bool) error {
 		return dbg.fcall(&inner, readOnly)
 	}
 	return dbg.start(c, src, func() error {
-		if _, err := numkeys(c); err != nil {
+		keys, err := numkeys(c)
+		if err != nil {
 			return err
 		}
 		var sha [2 * sha1.Size]byte
@@ -145,7 +146,7 @@ func (dbg *debugger) eval(c *command.Ctx, readOnly bool) error {
 		if err != nil {
 			return err
 		}
-		return dbg.host.runScript(c, s, readOnly)
+		return dbg.host.runScript(c, s, keys, readOnly)
 	})
 }
 

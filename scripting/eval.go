@@ -63,7 +63,8 @@ func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 	if r.Debugging(c.Client.ID()) {
 		return r.debug.eval(c, readOnly)
 	}
-	if _, err := numkeys(c); err != nil {
+	keys, err := numkeys(c)
+	if err != nil {
 		return err
 	}
 	s, cached, err := r.scriptOf(c.Args[1])
@@ -75,7 +76,7 @@ func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 		r.scripts.addEvictable(s, r.Limits.compileMemory())
 		r.covered.add(s)
 	}
-	return r.runScript(c, s, readOnly)
+	return r.runScript(c, s, keys, readOnly)
 }
 
 // evalsha runs a cached script. EVALSHA sha1 numkeys [key ...] [arg ...]
@@ -86,7 +87,8 @@ func (r *Runtime) evalsha(c *command.Ctx, readOnly bool) error {
 	if len(c.Args[1]) != 2*sha1.Size {
 		return command.ErrNoScript
 	}
-	if _, err := numkeys(c); err != nil {
+	keys, err := numkeys(c)
+	if err != nil {
 		return err
 	}
 	r.useScript(c.Args[1])
@@ -94,15 +96,15 @@ func (r *Runtime) evalsha(c *command.Ctx, readOnly bool) error {
 	if s == nil {
 		return command.ErrNoScript
 	}
-	return r.runScript(c, s, readOnly)
+	return r.runScript(c, s, keys, readOnly)
 }
 
 // numkeys returns the number of keys, argument 2.
 func numkeys(c *command.Ctx) (int, error) {
-	n, err := c.Int(2)
+	n, ok := command.ParseInt(c.Args[2])
 	switch {
-	case err != nil:
-		return 0, err
+	case !ok:
+		return 0, command.ErrNotInt
 	case n > int64(len(c.Args)-3):
 		return 0, errNumkeysRange
 	case n < 0:
@@ -111,8 +113,8 @@ func numkeys(c *command.Ctx) (int, error) {
 	return int(n), nil
 }
 
-// runScript runs a compiled script and writes its reply.
-func (r *Runtime) runScript(c *command.Ctx, s *script, readOnly bool) error {
+// runScript runs a compiled script and writes its reply. n is the result of numkeys.
+func (r *Runtime) runScript(c *command.Ctx, s *script, n int, readOnly bool) error {
 	if err := r.admit(c, s.limits.flags, readOnly); err != nil {
 		return err
 	}
@@ -121,10 +123,9 @@ func (r *Runtime) runScript(c *command.Ctx, s *script, readOnly bool) error {
 			return err
 		}
 	}
-	n, _ := numkeys(c)
 	r.begin(c, s.sha, s.limits, readOnly, &s.stats, s.profile)
 	r.reuseMemory()
-	r.setArgGlobals(r.newArgs(c.Args[3:3+n], c.Args[3+n:]))
+	r.setArgGlobals(c, n)
 	r.hook(s.proto)
 	return r.finish(r.state.Run(s.proto, r.onResult))
 }
@@ -144,6 +145,6 @@ func (vm *interpreter) admit(c *command.Ctx, flags scriptFlags, readOnly bool) e
 // runCallback runs a function of a library and writes its reply. begin has been called.
 func (r *Runtime) runCallback(f *function, keys, args [][]byte) error {
 	r.enterLibrary(f.lib)
-	a := r.newArgs(keys, args)
-	return r.finish(r.state.CallFunction(f.callback, r.onResult, a.keys, a.argv))
+	k, a := r.newArgs(keys, args)
+	return r.finish(r.state.CallFunction(f.callback, r.onResult, k, a))
 }

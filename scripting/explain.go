@@ -74,9 +74,13 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 // dryRun runs a script and the triggers that it fires, and undoes both. A trigger's error replaces the script's result.
 func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
 	save, first := r.savepoint(), c.KS.UnitTouches()
+	var result replyDraft
+	if w, ok := c.Reply.(command.Buffered); ok {
+		result.Draft = command.BeginDraft(w)
+	}
 	err := run()
 	undo := r.run.undo
-	if result := r.run.output; c.KS.Watched {
+	if c.KS.Watched {
 		if !c.Client.ReadsAllKeys(c) {
 			r.viewer.call = c
 			defer func() { r.viewer = viewer{} }()
@@ -125,7 +129,7 @@ func (r *Runtime) explainScript(c *command.Ctx) (run func() error, err error) {
 	return func() error {
 		r.begin(c, s.sha, s.limits, false, nil, nil)
 		r.run.explain, r.run.effects = true, nil
-		r.setArgGlobals(r.newArgs(c.Args[3:3+n], c.Args[3+n:]))
+		r.setArgGlobals(c, n)
 		return r.finish(r.state.Run(s.proto, r.onResult))
 	}, nil
 }

@@ -245,7 +245,7 @@ func (ms *modules) newCommand(lib *library, d declaredCommand) (*customCommand, 
 	s.Group, s.Module, s.Since = command.GroupModule, lib.module.Name, "extension"
 	s.Summary = cmp.Or(d.Summary, "A command of a module.")
 	s.Categories = strings.ToLower(strings.Join(append(d.Categories, lib.module.Category), " "))
-	s.Do = func(c *command.Ctx) error { return ms.callReplicated(c, cmd) }
+	s.Do = ms.handler(cmd)
 	s.After = ms.host.account
 	return cmd, nil
 }

@@ -15,8 +15,7 @@ import (
 // bind prepares a frame for a call of cmd. The memory limit must be held. The error is a reply.
 func (ms *modules) bind(f *module.Frame, c *command.Ctx, cmd *customCommand) error {
 	if cmd.prepared == nil {
-		cmd.prepared = &module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge, FIFO: cmd.fifo,
-			ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0}
+		cmd.prepare()
 	}
 	err := ms.api.Bind(f, c, cmd.prepared)
 	if err == nil && !cmd.merge.IsNil() {
@@ -25,13 +24,31 @@ func (ms *modules) bind(f *module.Frame, c *command.Ctx, cmd *customCommand) err
 	return err
 }
 
+func (cmd *customCommand) prepare() {
+	cmd.prepared = &module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge, FIFO: cmd.fifo,
+		ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0}
+}
+
 func (u *run) popFrame() { u.frames.Pop(u.once) }
 
-// callReplicated is call. If a replica needs them, it also notes the commands that stand for the call's changes.
-func (ms *modules) callReplicated(c *command.Ctx, cmd *customCommand) error {
-	if cmd.flags&flagNoWrites != 0 || ms.opt.ReplicatesCommands == nil || !ms.opt.ReplicatesCommands() {
+func (u *run) popFrames() {
+	for u.frames.Top != nil {
+		u.frames.Pop(u.once)
+	}
+}
+
+// handler returns the handler of a module's command.
+func (ms *modules) handler(cmd *customCommand) func(c *command.Ctx) error {
+	return func(c *command.Ctx) error {
+		if cmd.flags&flagNoWrites == 0 && ms.opt.ReplicatesCommands != nil && ms.opt.ReplicatesCommands() {
+			return ms.callReplicated(c, cmd)
+		}
 		return ms.call(c, cmd)
 	}
+}
+
+// callReplicated is call. It also notes the commands that stand for the call's changes, for a replica that needs them.
+func (ms *modules) callReplicated(c *command.Ctx, cmd *customCommand) error {
 	var named [][][]byte
 	var verbatim [][]byte
 	if cmd.spec.Replication == command.Verbatim {
@@ -54,7 +71,7 @@ func (ms *modules) callReplicated(c *command.Ctx, cmd *customCommand) error {
 	return err
 }
 
-// call is the handler of every module command.
+// call runs a module's command.
 func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	u := &ms.run
 	if u.active {
@@ -63,8 +80,10 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if err := ms.admit(c, cmd.flags, false); err != nil && !c.KS.Replaying {
 		return err
 	}
-	if err := ms.loader.openLibrary(cmd.lib, nil); err != nil {
-		return err
+	if cmd.lib.proto == nil {
+		if err := ms.loader.openLibrary(cmd.lib, nil); err != nil {
+			return err
+		}
 	}
 	owner, err := ms.ownerOf(c, &cmd.function)
 	if err != nil {
@@ -81,14 +100,14 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	ms.state.Lift()
 	if err != nil {
 		ms.state.Reset()
-		u.popFrame()
 		_ = ms.host.finish(nil)
 		return err
 	}
 	ms.hook(cmd.lib.proto)
 	callback := cmd.callback
-	if u.script.AllShards = !cmd.merge.IsNil(); u.script.AllShards {
-		if u.script.AnySlot = true; !f.Scattered {
+	if !cmd.merge.IsNil() {
+		u.script.AllShards, u.script.AnySlot = true, true
+		if !f.Scattered {
 			callback = ms.body
 		}
 	}
@@ -96,7 +115,13 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if failure != nil || !f.Blocked {
 		return ms.host.finish(failure)
 	}
-	b := f.Block()
+	ms.block(c, f.Block())
+	return nil
+}
+
+// block ends the run of a command that has called module.block, and makes its client wait.
+func (ms *modules) block(c *command.Ctx, b command.Block) {
+	u := &ms.run
 	saved := u.saved
 	u.stats, u.saved = nil, false
 	_ = ms.host.finish(nil)
@@ -106,7 +131,6 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if ms.session != nil || !c.Block(b) {
 		b.Timeout(c.Reply)
 	}
-	return nil
 }
 
 func (ms *modules) deliver(c *lua.Call) {

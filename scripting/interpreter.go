@@ -18,9 +18,8 @@ type interpreter struct {
 	values replyStrings
 
 	// Preemption saves and restores these.
-	run        run        // the running script
-	session    *session   // the debug session of the run, or nil
-	argGlobals scriptArgs // KEYS and ARGV
+	run     run      // the running script
+	session *session // the debug session of the run, or nil
 
 	resumptions uint64   // counts the ends of preemptions
 	loading     *library // the library whose top-level code is running, or nil
@@ -106,18 +105,13 @@ func (vm *interpreter) reuseMemory() {
 	}
 }
 
-// scriptArgs are the keys and the other arguments of a call, or both nil.
-type scriptArgs struct{ keys, argv lua.Value }
-
-func (vm *interpreter) newArgs(keys, argv [][]byte) scriptArgs {
-	return scriptArgs{lua.TableValue(vm.state.NewArgs(keys)), lua.TableValue(vm.state.NewArgs(argv))}
+// newArgs returns the tables of the keys and of the other arguments of a call.
+func (vm *interpreter) newArgs(keys, argv [][]byte) (_, _ lua.Value) {
+	return lua.TableValue(vm.state.NewArgs(keys)), lua.TableValue(vm.state.NewArgs(argv))
 }
 
-// setArgGlobals sets the globals KEYS and ARGV. They exist only while a script runs: functions get parameters instead.
-func (vm *interpreter) setArgGlobals(a scriptArgs) {
-	if a != vm.argGlobals {
-		vm.argGlobals = a
-		vm.state.SetInternedGlobal(vm.values.keysName, a.keys)
-		vm.state.SetInternedGlobal(vm.values.argvName, a.argv)
-	}
+// setArgGlobals sets the globals KEYS and ARGV for a call of a script with n keys. Functions get parameters instead.
+func (vm *interpreter) setArgGlobals(c *command.Ctx, n int) {
+	s := vm.state
+	s.SetArgGlobals(s.NewArgs(c.Args[3:3+n]), s.NewArgs(c.Args[3+n:]))
 }

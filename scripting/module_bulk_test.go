@@ -38,8 +38,9 @@ func TestBulkAgainstLoops(t *testing.T) {
 	}
 	w := bulkWorld(t, string(model))
 	random := rand.New(rand.NewPCG(1, 2))
-	w.r.Limits.AsideAfter = 0 // short slices
-	w.r.budget.OnSlice = func() error {
+	w.r.Limits.AsideAfter = 0        // short slices
+	w.r.budget.terms = budgetTerms{} // the next run prepares it again
+	w.r.budget.hooks.OnSlice = func() error {
 		w.r.resumptions++
 		if m := w.r.modules.api.Disturb(); m != nil && random.IntN(10) == 0 {
 			id := 1 + random.Uint32N(2)
@@ -206,7 +207,7 @@ func TestBulkLimits(t *testing.T) {
 		w := bulkWorld(t, "b:resize(2^21) if not n then return end local a = b:array('u16') "+code)
 		w.do("B.RUN", "k")
 		before := w.ks.Digest()
-		w.r.budget.OnSlice = func() error { return errKilled }
+		w.r.budget.hooks.OnSlice, w.r.budget.terms = func() error { return errKilled }, budgetTerms{}
 		if got := w.do("B.RUN", "k", "1"); !strings.Contains(got, errKilled.Error()) || w.ks.Digest() != before {
 			t.Errorf("%s was not stopped and undone: %q", code, got)
 		}

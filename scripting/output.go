@@ -73,9 +73,9 @@ func (vm *interpreter) hold(n int) {
 func (vm *interpreter) countHeld() {
 	u := &vm.run
 	n := vm.opt.KS.Held() - u.held
-	if n > u.exact && u.maxMemory > 0 {
+	if n > (u.exact+int(u.maxMemory))/2 && u.maxMemory > 0 { // well below the limit, which Lua's values count against too
 		n = vm.opt.KS.HeldExactly() - u.held
-		u.exact = (n + int(u.maxMemory)) / 2 // below the limit, which Lua's values count against too
+		u.exact = n
 	}
 	vm.state.Outside(int64(n))
 }
@@ -91,8 +91,8 @@ func (o *replyDraft) withdraw(r *Runtime) {
 // replyBulk replies a string. It copies a long one in pieces.
 func (vm *interpreter) replyBulk(out command.Reply, b []byte) {
 	vm.room(len(b))
-	o := vm.run.output.Draft
-	if !o.Begun() || len(b) <= smallReply {
+	o := &vm.run.output
+	if len(b) <= smallReply || !o.Begun() {
 		out.Bulk(b)
 		return
 	}

@@ -106,11 +106,15 @@ func (vm *interpreter) ownerOf(c *command.Ctx, f *function) (string, error) {
 // runAs follows begin. It gives the run of f the permissions of owner, which is a result of ownerOf.
 func (vm *interpreter) runAs(owner string, f *function) {
 	if f.flags&flagOwner != 0 {
-		vm.run.script.Owner, vm.run.owned = owner, f.lib
-		vm.state.RefuseCompiling("a function that runs as its owner cannot compile code")
-		if vm.opt.RunsAs != nil {
-			vm.opt.RunsAs(owner)
-		}
+		vm.becomeOwner(owner, f.lib)
+	}
+}
+
+func (vm *interpreter) becomeOwner(owner string, lib *library) {
+	vm.run.script.Owner, vm.run.owned = owner, lib
+	vm.state.RefuseCompiling("a function that runs as its owner cannot compile code")
+	if vm.opt.RunsAs != nil {
+		vm.opt.RunsAs(owner)
 	}
 }
 

@@ -60,14 +60,13 @@ const maxSuspended = 4
 
 // suspendedRun is the saved state of a suspended script.
 type suspendedRun struct {
-	lua        lua.Suspended
-	run        run
-	spare      run // for the runs during the suspension, which reuse its buffers
-	argGlobals scriptArgs
-	session    *session
-	memory     int64 // bytes of its values
-	at         int64 // ns
-	away       int64 // Env.Away at that time
+	lua     lua.Suspended
+	run     run
+	spare   run // for the runs during the suspension, which reuse its buffers
+	session *session
+	memory  int64 // bytes of its values
+	at      int64 // ns
+	away    int64 // Env.Away at that time
 }
 
 // maybePreempt serves waiting clients if the running script has used its quantum. It returns false if the quantum has not
@@ -157,17 +156,16 @@ func (r *Runtime) preempt(short bool) bool {
 // suspend saves the running script, so that the interpreter can run others.
 func (r *Runtime) suspend(now int64) {
 	if r.numSuspended == len(r.suspended) {
-		r.suspended = append(r.suspended, &suspendedRun{})
+		r.suspended = append(r.suspended, &suspendedRun{spare: r.restingRun()})
 	}
 	a := r.suspended[r.numSuspended]
 	r.numSuspended++
 	a.memory = r.state.Memory()
 	r.state.Suspend(&a.lua)
 	a.away = r.opt.Env.Away
-	a.at, a.argGlobals = now, r.argGlobals
+	a.at = now
 	a.run, r.run = r.run, a.spare
 	a.session, r.session = r.session, nil
-	r.setArgGlobals(scriptArgs{})
 }
 
 // resume restores the script that was suspended last.
@@ -179,20 +177,20 @@ func (r *Runtime) resume() {
 	a.spare, r.run = r.run, a.run
 	a.run = run{}
 	r.session, a.session = a.session, nil
-	r.setArgGlobals(a.argGlobals)
-	a.argGlobals = scriptArgs{}
 	away := r.opt.Env.Nanotime() - a.at
 	r.run.started += away
 	r.run.pause = away
-	r.run.measured.since += away
+	if m := &r.run.measured; m.profile != nil {
+		m.since += away
+	}
 	r.opt.Env.Away = a.away + away // nested suspensions lie within this one
 	r.opt.Env.Mark = 0
 }
 
-// deferIfSlow panics with Conflict if a script that is known to be slow must wait for a suspended unit: slow scripts run one
+// deferSlow panics with Conflict if a script that is known to be slow must wait for a suspended unit: slow scripts run one
 // at a time. A debug session does not count, because it waits for its user.
-func (r *Runtime) deferIfSlow(st *stats) {
-	if st != nil && st.slow >= slowFrom && r.SlowMustWait() {
+func (r *Runtime) deferSlow() {
+	if r.SlowMustWait() {
 		panic(engine.Conflict{Slow: true})
 	}
 }

@@ -90,7 +90,7 @@ func (p *Replay) prepareCall() error {
 		if err != nil {
 			return err
 		}
-		p.source, p.do = s.source, func(c *command.Ctx) error { return r.runScript(c, s, false) }
+		p.source, p.do = s.source, func(c *command.Ctx) error { return r.runScript(c, s, len(rec.Keys), false) }
 	case rec.Command && cmd != nil && cmd.name == rec.Name:
 		words = append([]rawText{rawText(rec.Name)}, rec.Args...)
 		if len(words) < max(cmd.spec.Arity, -cmd.spec.Arity) {

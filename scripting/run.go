@@ -8,132 +8,97 @@ import (
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/command/disclose"
-	"github.com/evald/evald/internal/cputime"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/luasource"
 	"github.com/evald/evald/scripting/trigger"
 )
 
-// run is the state of the running script or function.
-type run struct {
-	active   bool
-	name     string // SHA1 or name of the function, for errors
-	flags    scriptFlags
-	script   command.Script // for command.Check
-	caller   *command.Ctx   // the call of EVAL, FCALL or a custom command; nil between runs
-	out      command.Reply  // the caller's
-	args     [][]byte       // the caller's
-	ctx      command.Ctx    // for the commands that redis.call runs
-	sink     sink
-	argv     [][]byte
-	mostArgs int    // the elements of argv that the run has used
-	text     []byte // of the numbers in argv
-	killed   bool
-	started  int64 // ns; moves forward by the time of each suspension
-	began    int64 // ns, by the clock
-	yielded  int64 // when it last offered to serve other clients, ns; 0: never
-	pause    int64 // how long others were served then, ns; 0: no client was waiting
-	sliced   int64 // when the last slice ended, ns
-	stepped  int64 // steps at the last slice's end
-	slice    int   // steps of a slice
-	steps    int64 // used when the last redis.call began
-	save     savepoint
-	saved    bool // save is set
-	held     int  // Keyspace.Held when the run began
-	output   replyDraft
-	undo     bool // any error undoes the run's changes; see also undoesAccidents
-	function bool // it is a function or custom command
-	explain  bool // SCRIPT EXPLAIN: a dry run that collects effects
-	effects  []effect
-	native   *lua.Call // the redis.call under way
-	inCall   bool      // its command is at a yield point
-	depth    int       // of custom commands that call each other
-	slow     bool      // it has run for DefaultPreemptAfter, and done heavyWork
-	once     bool      // it cannot be undone and run again
-
-	nonPreemptible bool
-
-	meter      cputime.Meter
-	maxRuntime int64 // ms
-	maxMemory  int64 // bytes; 0: no limit
-	laps       int   // calls of Options.OnLap
-	starved    bool  // Options.Afford has refused it
-	exact      int   // bytes held outside of Lua up to which an estimate is enough
-	calls      uint64
-	yields     int64 // inside its commands
-	touches    int
-	bytes      int64
-	stats      *stats // nil: not counted
-	failure    string // the error with which the run ended
-	returned   string // the error that it has returned as its whole reply
-	tape       *tape  // nil: it is neither recorded nor replayed
-	measured   measurement
-	callback   *callback // nil: a client has called it
-	owned      *library  // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil
-	private    privateErrors
-
-	used   stateUse
-	frames module.Frames // of the modules' commands that are running
-}
-
-// begin starts a run for the call c.
+// begin starts a run for the call c. The run is at rest (run_state.go), so begin sets only what depends on the call.
 func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bool, st *stats, p *profile) {
-	r.deferIfSlow(st)
-	u := &r.run
-	u.active, u.name, u.flags, u.function, u.explain = true, name, l.flags, false, false
-	u.script = command.Script{} // a literal with the fields would be built on the stack and then copied
-	u.script.ReadOnly = readOnly || l.flags&flagNoWrites != 0
-	u.script.Drains = l.flags&flagAllowOOM != 0
-	u.script.AllowOOM = u.script.Drains || !c.Env.OutOfMemory
-	u.script.AnyCommand, u.script.AnySlot = r.AnyCommand, l.flags&(flagCompat|flagCrossSlot) != 0
-	u.killed, u.steps, u.calls, u.yields, u.depth, u.owned = false, 0, 0, 0, 0, nil
-	u.caller, u.out, u.args, u.stats = c, c.Reply, c.Args, st
-	x := &u.ctx
-	x.KS, x.Env, x.DB, x.Client, x.Mode, x.Reply = c.KS, c.Env, c.DB, c.Client, c.Mode|command.InScript, &u.sink
-	x.Script = &u.script
-	u.sink.reset(&r.interpreter, 2)
-	if u.started = r.opt.Env.Mark; u.started == 0 {
-		u.started = r.opt.Env.Nanotime()
+	if st != nil && st.slow >= slowFrom {
+		r.deferSlow()
 	}
-	u.began, u.sliced, u.stepped, u.slice = u.started, u.started, 0, lua.DefaultSlice
-	u.meter.Start(u.started)
-	u.yielded, u.pause, u.slow, u.nonPreemptible, u.once = 0, 0, false, false, false
+	u := &r.run
+	u.progress = progress{}
+	u.flags, u.undo = l.flags, r.Limits.Rollback || l.flags&flagRollback != 0
+	u.maxRuntime, u.maxMemory = lower(r.Limits.MaxRuntime, l.maxRuntime), lower(r.Limits.MaxMemory, l.maxMemory)
+	s := &u.script
+	s.ReadOnly, s.Drains = readOnly || l.flags&flagNoWrites != 0, l.flags&flagAllowOOM != 0
+	s.AllowOOM = s.Drains || !c.Env.OutOfMemory
+	s.AnyCommand, s.AnySlot = r.AnyCommand, l.flags&(flagCompat|flagCrossSlot) != 0
+	u.name, u.stats, u.caller, u.out, u.args = name, st, c, c.Reply, c.Args
+	u.ctx.DB, u.ctx.Client, u.ctx.Mode = c.DB, c.Client, c.Mode|command.InScript
+	u.sink.proto = 2
+	now := r.opt.Env.Mark
+	if now == 0 {
+		now = r.opt.Env.Nanotime()
+	}
+	u.active, u.started, u.began, u.sliced, u.slice = true, now, now, now, lua.DefaultSlice
+	u.meter.Start(now)
 	if r.Limits.AsideAfter < DefaultPreemptAfter {
 		u.slice = eagerSlice
 	}
-	if r.Limits.Concurrent && c.Mode&command.InMulti == 0 {
-		r.opt.KS.TrackReads()
+	if p != nil || r.session != nil || len(r.errors.recorded) > 0 {
+		r.observe(p)
 	}
-	u.undo = r.Limits.Rollback || l.flags&flagRollback != 0
+	ks := r.opt.KS
+	if r.Limits.Concurrent && u.ctx.Mode&command.InMulti == 0 {
+		ks.TrackReads()
+	}
+	// Every script that may write runs under undo: SCRIPT KILL FORCE and redis.rollback may need it.
+	if !u.script.ReadOnly && !r.withoutUndo {
+		u.saved = true
+		r.setSavepoint(&u.save)
+	}
+	u.touches, u.held = ks.UnitTouches(), ks.Held()
+	if ks.Replaying { // a primary has accepted the command
+		u.maxRuntime, u.maxMemory = 0, 0
+	}
+	if terms := (budgetTerms{u.slice, u.maxMemory, ks.Replaying}); terms != r.budget.terms {
+		r.prepareBudget(terms)
+	}
+	r.state.BeginRun(&r.budget.prepared)
+}
+
+// observe attaches the debug session, the profile p and a tape to the run that begins, as far as they apply.
+func (r *Runtime) observe(p *profile) {
+	u := &r.run
 	if d := r.session; d != nil {
 		u.undo, u.stats, p = u.undo || !d.sync, nil, nil
 		u.slice = 1 // see HookLines
 	}
-	if len(r.errors.recorded) > 0 && r.errors.recorded[name] {
+	if r.errors.recorded[u.name] {
 		u.tape = r.newTape()
 	}
-	// Every script that may write runs under undo: SCRIPT KILL FORCE and redis.rollback may need it.
-	if u.saved = !u.script.ReadOnly && !r.withoutUndo; u.saved {
-		r.setSavepoint(&u.save)
-	}
-	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), replyDraft{}
-	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
-	u.maxMemory, u.laps, u.starved = lower(r.Limits.MaxMemory, l.maxMemory), 0, false
-	budget := &r.budget
-	budget.Afford = r.afford
-	if c.KS.Replaying { // a primary has accepted the command
-		u.maxRuntime, u.maxMemory, budget.Afford = 0, 0, nil
-	}
-	u.exact = int(u.maxMemory / 2)
-	u.measured = measurement{}
 	if p != nil && r.numSuspended == 0 { // else a conflict may end the run half way, and would leave the hooks
 		if u.measured = p.measure(u.began); u.measured.profile != nil {
 			u.slice = min(u.slice, profileSlice)
 		}
 	}
-	budget.Slice, budget.Memory = u.slice, u.maxMemory
-	r.state.BeginRun(budget)
+}
+
+// runBudget is the budget of the latest run. Most runs have that of the one before.
+type runBudget struct {
+	hooks    lua.Budget // the functions, which are the same for all
+	terms    budgetTerms
+	prepared lua.PreparedBudget
+}
+
+// budgetTerms are all in which the budgets of two runs can differ.
+type budgetTerms struct {
+	slice     int
+	memory    int64
+	replaying bool
+}
+
+func (r *Runtime) prepareBudget(terms budgetTerms) {
+	b := r.budget.hooks
+	b.Slice, b.Memory = terms.slice, terms.memory
+	if !terms.replaying {
+		b.Afford = r.afford
+	}
+	r.budget.terms, r.budget.prepared = terms, b.Prepare()
 }
 
 // lower returns the lower of two limits. 0 means no limit.
@@ -214,82 +179,59 @@ var (
 	errStarved = "OOM Script stopped: the server is close to the memory limit of its cgroup or machine"
 )
 
-// finish ends the run. It returns the reply for err, and undoes the run's changes if it must.
-func (r *Runtime) finish(err *lua.Error) error {
+// finish ends the run, and puts its state to rest. It returns the reply for err, and undoes the run's changes if it must.
+func (r *Runtime) finish(err *lua.Error) (reply error) {
 	u := &r.run
-	if r.session != nil {
+	if r.session != nil || u.measured.profile != nil {
 		r.state.UnhookLines()
+		r.endMeasurement()
 	}
-	r.setArgGlobals(scriptArgs{})
-	r.endMeasurement()
 	if u.callback == nil { // runEvent has yet to read it
 		u.meter.Stop()
 	}
-	chosen := u.frames.InCommand() && err != nil && err.Value.IsTable() // a module's error reply, not a bug
-	if chosen {
-		err.Trace = lua.Trace{}
-	}
-	for u.frames.Top != nil {
-		u.popFrame()
-	}
-	var reply error
 	if err != nil {
-		// Redis would have run the script to its end.
-		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) || errors.Is(err.Stop, lua.ErrStateFull)
-		u.undo = u.undo || !err.Deliberate && r.undoesAccidents()
-		u.output.withdraw(r)
-		message := r.errorMessage(err)
-		reply = r.scriptError(message, err)
-		if r.opt.Failed != nil && !chosen {
-			r.opt.Failed(reply)
-		}
-		if r.hidesError(err, message) {
-			reply = r.scriptError(disclose.Error(message), err)
-		}
-		if v := err.Value; err.Stop == nil && v.IsTable() {
-			u.caller.Counted = v.Table().Get(r.values.ignore).Truthy()
-		}
+		reply = r.failureReply(err)
 	}
-	if u.stats != nil {
-		u.touches = r.opt.KS.UnitTouches() - u.touches
-		u.bytes = r.state.Memory()
-		if reply != nil {
-			r.failed(reply.Error())
-		}
-	}
+	u.popFrames()
+	u.touches, u.bytes = r.opt.KS.UnitTouches()-u.touches, r.state.Memory()
 	if err != nil || u.returned != "" {
 		r.errors.add(err)
-		u.returned = ""
 	}
-	u.dropValues()
 	if u.saved {
 		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)
 	}
-	u.active, u.caller, u.ctx.Client = false, nil, nil // the next run must not have this client's rights
+	u.release()
 	return reply
 }
 
-// maxKeptArgs is how many arguments of a redis.call the next run finds room for.
-const maxKeptArgs = 1024
-
-// dropValues keeps a finished run from pinning its arguments, replies and other values.
-func (u *run) dropValues() {
-	u.resetArgs()
-	if cap(u.argv) > maxKeptArgs {
-		u.argv, u.text = nil, nil
+// failureReply returns the reply for the error that ends the run. It takes back what the run has replied, counts the failure, and decides
+// whether the run is undone.
+func (r *Runtime) failureReply(err *lua.Error) error {
+	u := &r.run
+	chosen := u.frames.InCommand() && err.Value.IsTable() // a module's error reply, not a bug
+	if chosen {
+		err.Trace = lua.Trace{}
 	}
-	used := u.argv[:min(u.mostArgs, cap(u.argv))]
-	for i := 0; i < len(used); i++ { // clear, and so a range loop, costs more for a few pointers
-		used[i] = nil
+	// Redis would have run the script to its end.
+	u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) || errors.Is(err.Stop, lua.ErrStateFull)
+	u.undo = u.undo || !err.Deliberate && r.undoesAccidents()
+	u.output.withdraw(r)
+	message := r.errorMessage(err)
+	reply := r.scriptError(message, err)
+	if r.opt.Failed != nil && !chosen {
+		r.opt.Failed(reply)
 	}
-	if len(u.sink.open) > 0 { // the run was stopped in the middle of a reply
-		u.sink.open = nil
+	if r.hidesError(err, message) {
+		reply = r.scriptError(disclose.Error(message), err)
 	}
-	u.mostArgs, u.args, u.ctx.Args, u.native, u.sink.result = 0, nil, nil, nil, lua.Nil
-	u.tape, u.owned = nil, nil
-	u.private.reset()
-	u.used.reset()
+	if v := err.Value; err.Stop == nil && v.IsTable() {
+		u.caller.Counted = v.Table().Get(r.values.ignore).Truthy()
+	}
+	if u.stats != nil {
+		r.failed(reply.Error())
+	}
+	return reply
 }
 
 // Abort resets the runtime after a panic that may have gone through a script. The caller undoes the unit.
@@ -301,9 +243,10 @@ func (r *Runtime) Abort() {
 		d.console.Close()
 	}
 	r.run.meter.Stop()
-	r.run = run{}
+	r.run.popFrames() // Lua state may have kept a handle, which must expire
+	r.run = r.restingRun()
+	r.callbacks.forget()
 	r.loading, r.loader.resolving = nil, nil
-	r.setArgGlobals(scriptArgs{})
 }
 
 // scriptError returns the reply for a run that ended with an error: the text, the script's name, and the
@@ -357,10 +300,16 @@ func oneLine(s string) string {
 
 // hook makes the debug session or the profile, if there is one, hear of the lines of p.
 func (vm *interpreter) hook(p *lua.Proto) {
+	if vm.session != nil || vm.run.measured.profile != nil {
+		vm.hookLines(p)
+	}
+}
+
+func (vm *interpreter) hookLines(p *lua.Proto) {
 	if d := vm.session; d != nil {
 		d.code = p
 		vm.state.HookLines(p, d.newLine)
-	} else if vm.run.measured.profile != nil {
+	} else {
 		vm.measureLines(p)
 	}
 }

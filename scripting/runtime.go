@@ -141,7 +141,7 @@ type Runtime struct {
 	busiest      busiest
 	viewer       viewer
 
-	budget       lua.Budget // of the latest run
+	budget       runBudget
 	afford       func(int64, bool) (bool, func())
 	onResult     func(c *lua.Call)
 	errorHandler lua.Value
@@ -151,10 +151,11 @@ type Runtime struct {
 // New returns a runtime. Commands declares its commands.
 func New(o Options) *Runtime {
 	r := &Runtime{Limits: DefaultLimits(), interpreter: interpreter{opt: o, state: lua.New()}, scripts: newCache(), libs: newLibraries()}
-	r.budget, r.onResult = lua.Budget{OnSlice: r.slice, Rest: o.Rest}, r.deliver
+	r.run = r.restingRun()
+	r.budget.hooks, r.onResult = lua.Budget{OnSlice: r.slice, Rest: o.Rest}, r.deliver
 	o.Env.Unmetered, o.KS.OnRestInTriggers = r.unmetered, r.stopOvertime
 	if o.OnLap != nil {
-		r.budget.OnLap = func() func() {
+		r.budget.hooks.OnLap = func() func() {
 			r.run.laps++
 			return o.OnLap(r.run.maxMemory, r.run.laps == 1)
 		}
@@ -194,13 +195,12 @@ func New(o Options) *Runtime {
 // replyStrings are the field names of reply tables, as Lua strings that are made once.
 type replyStrings struct {
 	err, ok, okText, ignore, double, bigNumber, verbatim, str, format, mapField, set lua.Value
-
-	keysName, argvName lua.Value // of the globals
 }
 
 func (v *replyStrings) intern(s *lua.State) {
 	v.err, v.ok, v.okText = s.Intern("err"), s.Intern("ok"), s.Intern("OK")
-	v.keysName, v.argvName = s.Intern("KEYS"), s.Intern("ARGV")
+	s.Intern("KEYS") // so that the constants of scripts are the keys of these globals
+	s.Intern("ARGV")
 	v.ignore = s.Intern("ignore_error_stats_update")
 	v.double, v.bigNumber, v.verbatim = s.Intern("double"), s.Intern("big_number"), s.Intern("verbatim_string")
 	v.str, v.format, v.mapField, v.set = s.Intern("string"), s.Intern("format"), s.Intern("map"), s.Intern("set")

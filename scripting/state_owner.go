@@ -34,8 +34,11 @@ type stateUse struct {
 
 // reset keeps the memory of others, so that a script which requires a library's constants does not allocate.
 func (u *stateUse) reset() {
-	clear(u.others)
-	*u = stateUse{others: u.others[:0]}
+	if len(u.others) > 0 {
+		clear(u.others)
+		u.others = u.others[:0]
+	}
+	u.entry, u.debugged, u.wrote = nil, false, false
 }
 
 // addUse notes that the run uses the code of lib. It can suspend or stop the run.

@@ -52,7 +52,7 @@ func (r *Runtime) account(c *command.Ctx, nanos int64) {
 	}
 	if r.opt.Ran != nil {
 		waits := &st.waits
-		if u.script.Callback {
+		if u.callback != nil {
 			waits = nil
 		}
 		r.opt.Ran(waits, u.began, nanos)

@@ -39,36 +39,50 @@ const DefaultSlice = 20000
 
 const noMemoryLimit = 1 << 60
 
+// allowance is what a run has used of its Budget, and what is left. The start of a run replaces it as a whole.
+type allowance struct {
+	steps, bytes            int64 // left of the present slice, and of the present lap
+	slicesUsed              int64
+	stepsBefore             int64 // used in slices of another length
+	nativeHeld, nativeStart int64 // for counting what natives allocate, see recount
+	unopened                int64 // bytes left for later laps
+	lapStart                int64 // bytes that were left at the last call of OnLap
+	outside                 int64 // bytes that the host holds for the run
+	shortLeft               int   // blocks of short strings that the run may still begin
+}
+
+// A PreparedBudget is a Budget with which any number of runs can begin, without computing anything.
+type PreparedBudget struct {
+	budget Budget
+	full   allowance
+}
+
+// Prepare returns b in the form that BeginRun takes.
+func (b Budget) Prepare() PreparedBudget {
+	if b.Slice <= 0 {
+		b.Slice = DefaultSlice
+	}
+	if b.Memory <= 0 {
+		b.Memory = noMemoryLimit
+	}
+	return PreparedBudget{b, b.full()}
+}
+
+// full returns the allowance of a run that has a whole slice and has used no bytes.
+func (b *Budget) full() allowance {
+	bytes := b.nextLap(b.Memory)
+	return allowance{steps: int64(b.Slice), bytes: bytes, nativeStart: bytes, unopened: b.Memory - bytes, lapStart: b.Memory,
+		shortLeft: min(max(int(b.Memory/(64*shortBlock)), minShortBlocks), maxShortBlocks)}
+}
+
 // SetBudget installs b for the runs that follow.
-func (s *State) SetBudget(b Budget) { s.setBudget(&b) }
-
-// setBudget copies the fields one by one, because a wider load would wait for the caller's stores to b.
-func (s *State) setBudget(b *Budget) {
-	own := &s.budget
-	own.OnSlice, own.OnLap, own.Afford, own.Rest = b.OnSlice, b.OnLap, b.Afford, b.Rest
-	own.Slice, own.Memory, s.noCompiling = b.Slice, b.Memory, ""
-	if own.Slice <= 0 {
-		own.Slice = DefaultSlice
-	}
-	if own.Memory <= 0 {
-		own.Memory = noMemoryLimit
-	}
-	s.refill()
+func (s *State) SetBudget(b Budget) {
+	p := b.Prepare()
+	s.budget, s.allowance = p.budget, p.full
 }
 
-// RefuseCompiling makes load and loadstring raise this error, until the next SetBudget.
+// RefuseCompiling makes load and loadstring raise this error, until the end of the run that has begun.
 func (s *State) RefuseCompiling(why string) { s.noCompiling = why }
-
-// refill starts a run with a full slice and no bytes used.
-func (s *State) refill() {
-	s.steps = int64(s.budget.Slice)
-	s.slicesUsed, s.stepsBefore = 0, 0
-	s.share(s.budget.Memory)
-	s.outside, s.lapStart = 0, s.budget.Memory
-	s.shortLeft = min(max(int(s.budget.Memory/(64*shortBlock)), minShortBlocks), maxShortBlocks)
-	s.nativeHeld = 0
-	s.nativeStart = s.bytes
-}
 
 // sliceUsed ends a slice. It stops the run if the host wants that.
 func (s *State) sliceUsed() {
@@ -197,14 +211,19 @@ func (s *State) affordCopy(bytes int64) {
 }
 
 // lap returns the bytes between two calls of OnLap.
-func (s *State) lap() int64 { return max(s.budget.Memory/16, MinLap) }
+func (b *Budget) lap() int64 { return max(b.Memory/16, MinLap) }
+
+// nextLap returns how many of the bytes that are left a run may allocate before the host hears of it.
+func (b *Budget) nextLap(left int64) int64 {
+	if b.Afford != nil {
+		return min(left, MinLap)
+	}
+	return min(left, b.lap())
+}
 
 // share divides the rest of the byte budget into a new lap and what is left for later laps.
 func (s *State) share(left int64) {
-	s.bytes = min(left, s.lap())
-	if s.budget.Afford != nil {
-		s.bytes = min(left, MinLap)
-	}
+	s.bytes = s.budget.nextLap(left)
 	s.unopened = left - s.bytes
 }
 
@@ -216,7 +235,7 @@ func (s *State) nextLap() bool {
 	drawn, left := s.bytes, s.bytes+s.unopened
 	s.share(left)
 	s.nativeStart += s.bytes - drawn
-	if s.budget.OnLap != nil && s.lapStart-left >= s.lap() {
+	if s.budget.OnLap != nil && s.lapStart-left >= s.budget.lap() {
 		s.lapStart = left
 		if wait := s.budget.OnLap(); wait != nil {
 			aside(s, func() []byte { wait(); return nil })

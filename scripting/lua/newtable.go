@@ -10,10 +10,30 @@ import (
 // newTable returns a table with room for narr array elements and nhash keys.
 func newTable(s *State, narr, nhash int) *Table {
 	s.ids++
+	r := s.reuse
+	if !r.hasTable(narr, nhash) {
+		return allocateTable(s, narr, nhash)
+	}
+	t, size := r.tables.take(1), tableSize
+	t.node = unsafe.Pointer(&noNode)
+	if narr > 0 {
+		t.arr, t.asize = unsafe.Pointer(r.arrays.take(narr)), uint32(narr)
+		size += int64(narr) * int64(valueSize)
+	}
+	if nhash > 0 {
+		t.lsize = uint8(bits.Len(uint(nhash - 1)))
+		t.node, t.lastFree = unsafe.Pointer(r.nodes.take(nhash)), 1<<t.lsize
+		size += int64(nodeSize) << t.lsize
+	}
+	s.charge(size) // last, because it may end the reuse
+	t.kind, t.id, t.stamp = tagTable, s.ids, s.stamp
+	return t
+}
+
+// allocateTable is newTable with memory that is not reused.
+func allocateTable(s *State, narr, nhash int) *Table {
 	var t *Table
 	switch {
-	case s.reuse.hasTable(narr, nhash):
-		t = s.reusedTable(narr, nhash)
 	case nhash <= 0 && 0 < narr && narr <= 8:
 		s.charge(tableSize + int64(narr)*int64(valueSize))
 		t = tableOfArray(narr)

@@ -55,10 +55,14 @@ func (s *State) ReuseMemory() {
 	r.on = s.reuseMode != ReuseOff
 	s.nextStamp()
 	if cap(r.text) < reusedText/2 {
-		r.text = make([]byte, 0, reusedText)
-		if s.reuseMode == ReusePoisoned {
-			poison(r.text[:reusedText])
-		}
+		r.renewText(s.reuseMode)
+	}
+}
+
+func (r *reuse) renewText(mode ReuseMode) {
+	r.text = make([]byte, 0, reusedText)
+	if mode == ReusePoisoned {
+		poison(r.text[:reusedText])
 	}
 }
 
@@ -75,16 +79,8 @@ func (v Value) Temporary() bool { return v.n == tagString && v.string().temporar
 // end takes back and clears what the run has taken, or leaves it to the collector if it is kept.
 func (r *reuse) end(kept bool, mode ReuseMode) {
 	r.on = false
-	r.tables.end(kept)
-	r.arrays.end(kept)
-	// The shortest scripts take nothing from the other pools (make bench-instructions).
-	if r.nodes.used != 0 {
-		r.nodes.end(kept)
-	}
-	if r.closures.taken|r.upvalues.taken != 0 { // captures are taken only with a closure
-		r.closures.end(kept)
-		r.upvalues.end(kept)
-		r.captures.end(kept)
+	if r.tables.taken|r.closures.taken|r.upvalues.taken != 0 || r.arrays.used|r.nodes.used != 0 {
+		r.endPools(kept)
 	}
 	switch {
 	case kept:
@@ -94,6 +90,22 @@ func (r *reuse) end(kept bool, mode ReuseMode) {
 		*r = reuse{text: r.text[len(r.text):]}
 	default:
 		r.text = r.text[:0]
+	}
+}
+
+func (r *reuse) endPools(kept bool) {
+	r.tables.end(kept)
+	// The shortest scripts take nothing from the other pools (make bench-instructions).
+	if r.arrays.used != 0 {
+		r.arrays.end(kept)
+	}
+	if r.nodes.used != 0 {
+		r.nodes.end(kept)
+	}
+	if r.closures.taken|r.upvalues.taken != 0 { // captures are taken only with a closure
+		r.closures.end(kept)
+		r.upvalues.end(kept)
+		r.captures.end(kept)
 	}
 }
 
@@ -182,23 +194,6 @@ func (p *slicePool[T]) end(kept bool) {
 // hasTable reports whether the run can take another table of these sizes.
 func (r *reuse) hasTable(narr, nhash int) bool {
 	return r.on && r.tables.taken < maxPooled && max(uint(narr), uint(nhash)) <= 1<<(sliceClasses-1)
-}
-
-// reusedTable is newTable if hasTable is true. The charge comes last, because it may end the reuse.
-func (s *State) reusedTable(narr, nhash int) *Table {
-	r, size := s.reuse, tableSize+int64(narr)*int64(valueSize)
-	t := r.tables.take(1)
-	t.node = unsafe.Pointer(&noNode)
-	if narr > 0 {
-		t.arr, t.asize = unsafe.Pointer(r.arrays.take(narr)), uint32(narr)
-	}
-	if nhash > 0 {
-		t.lsize = uint8(bits.Len(uint(nhash - 1)))
-		t.node, t.lastFree = unsafe.Pointer(r.nodes.take(nhash)), 1<<t.lsize
-		size += int64(nodeSize) << t.lsize
-	}
-	s.charge(size)
-	return t
 }
 
 // arrayFor returns a new array part of n elements for t. An older table gets ordinary memory: the host can grow it without a barrier.

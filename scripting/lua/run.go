@@ -2,6 +2,8 @@ package lua
 
 // Running compiled code from the host.
 
+import "unsafe"
+
 // Run calls the main function of p with args. If it returns, Run passes its results to the function results,
 // which may be nil. The results can be read until that function returns. Run must not be called from inside a
 // run.
@@ -29,8 +31,9 @@ func (s *State) mainClosure(p *Proto) *closure {
 
 // BeginRun is SetBudget, and starts a run before Run is called. So allocations from here on count for the run, such as the
 // tables of its arguments. Run starts it itself if BeginRun was not called.
-func (s *State) BeginRun(b *Budget) {
-	s.setBudget(b)
+func (s *State) BeginRun(b *PreparedBudget) {
+	s.budget = b.budget // in one assignment, both would be copied through the stack
+	s.allowance = b.full
 	s.begun = true
 }
 
@@ -46,28 +49,26 @@ func (s *State) InRun(f func()) {
 	}
 }
 
+// enter runs f on the main thread, which is at rest: see Reset.
 func (s *State) enter(f Value, results func(c *Call), args []Value) (err *Error) {
 	if s.running {
 		panic("lua: a run inside a run")
 	}
 	if !s.begun {
-		s.refill()
+		s.allowance = s.budget.full()
 	}
-	s.begun, s.running, s.waits = false, true, false
-	t := s.main
-	s.cur = t
-	s.nC, s.throwing, s.stopErr = 0, 0, nil
-	t.env = s.globals
-	t.status = threadRunning
+	s.running = true
 	defer s.leave(&err)
 	s.Settle() // the arguments may have been too large
-	t.reserve(len(args) + 1)
-	fn := t.top
-	t.stack[fn] = f
-	for i := range args { // copy costs more for a few values with pointers
-		t.stack[fn+1+i] = args[i]
+	const fn = 1
+	t, top := s.main, fn+1+len(args)
+	t.reserveTo(top)
+	stack := unsafe.Pointer(unsafe.SliceData(t.stack))
+	*register(stack, fn) = f
+	for i, v := range args { // copy costs more for a few values with pointers
+		*register(stack, fn+1+i) = v
 	}
-	t.top += len(args) + 1
+	t.top = top
 	if first := s.first; first != nil {
 		s.first = nil
 		first()
@@ -84,34 +85,40 @@ func (s *State) enter(f Value, results func(c *Call), args []Value) (err *Error)
 // leave ends a run. It turns a thrown value into an *Error, and clears what the run has left behind.
 func (s *State) leave(err **Error) {
 	if s.throwing != 0 {
-		if _, ok := recover().(thrown); !ok {
-			panic("lua: a panic that is not an error went through a run")
-		}
-		*err = &Error{Value: s.errValue, Trace: s.errTrace, Stop: s.stopErr, Deliberate: s.errDeliberate, stack: s.cur.traceback()}
-		if s.stopErr != nil {
-			(*err).Value = Nil
-		}
-		s.KeepAlive() // the host reads the error after the run
+		*err = s.caught(recover())
 	}
 	s.Reset()
 }
 
-// Reset clears what a run has left behind. The host needs it only after a panic that was no Lua error,
-// because such a panic passes through Run.
+// caught returns the error of a run that a panic has ended.
+func (s *State) caught(recovered any) *Error {
+	if _, ok := recovered.(thrown); !ok {
+		panic("lua: a panic that is not an error went through a run")
+	}
+	err := &Error{Value: s.errValue, Trace: s.errTrace, Stop: s.stopErr, Deliberate: s.errDeliberate, stack: s.cur.traceback()}
+	if s.stopErr != nil {
+		err.Value = Nil
+	}
+	s.KeepAlive() // the host reads the error after the run
+	return err
+}
+
+// Reset puts the state to rest, so that the next run has nothing to set up but its allowance. The host needs it only after a panic that
+// was no Lua error, because such a panic passes through Run, and to give up a run after BeginRun.
 func (s *State) Reset() {
 	if s.usesKept || s.barrierOpen() {
 		s.leaveKept()
 	}
-	s.running, s.begun, s.between, s.held = false, false, false, 0
-	s.throwing = 0
-	s.errValue, s.stopErr, s.first = Nil, nil, nil
+	if s.keys != nil {
+		s.storeArgGlobals(nil, nil)
+	}
+	s.transient = transient{}
 	s.cur = s.main
 	s.endViews()
 	s.main.reset()
 	if s.envs != nil {
 		s.restoreEnvironments()
 	}
-	s.main.env = s.globals
 	if s.reuse.on {
 		s.reuse.end(false, s.reuseMode)
 	}

@@ -20,6 +20,7 @@ type State struct {
 	viewState
 
 	globals    *Table
+	argGlobals argGlobals
 	stringMeta *Table
 	// stringIndex is the table of the methods of strings, __index of stringMeta.
 	stringIndex *Table
@@ -52,41 +53,19 @@ type State struct {
 // runState is the part of a State that belongs to one run. Suspend saves it and Resume restores it. A field that other runs or the host
 // may change for good during a suspension belongs in State.
 type runState struct {
-	// steps are left of the present slice, and bytes of the present lap; see budget.go.
-	steps, bytes            int64
-	stamp, stampMask        stamp // see barrier.go
-	slicesUsed              int64
-	stepsBefore             int64 // used in slices of another length
-	nativeHeld, nativeStart int64 // for counting what natives allocate, see recount
-	unopened                int64 // bytes left for later laps
-	lapStart                int64 // bytes that were left at the last call of OnLap
-	outside                 int64 // bytes that the host holds for the run
-	budget                  Budget
-	noCompiling             string // see RefuseCompiling
+	allowance
+	stamp, stampMask stamp // see barrier.go
+	budget           Budget
 
 	main, cur *Thread
+	transient
 
-	errValue      Value // what is being thrown
-	throwing      uint8 // 1 while an error unwinds the stack
-	errDeliberate bool  // see Error.Deliberate
-	errTrace      Trace
-	begun         bool  // BeginRun was called
-	running       bool  // a run is under way
-	waits         bool  // see Waits
-	between       bool  // OnSlice is called where the run may be suspended
-	atLoop        bool  // OnSlice is called after the jump back of a loop
-	held          int   // calls of Hold without their Release
-	stopErr       error // why the run is being stopped
-
-	first func()    // see InRun; may be nil
-	hook  *lineHook // nil: no lines are hooked
+	hook *lineHook // nil: no lines are hooked
 
 	reuse      *reuse
 	loading    *Table       // the environment of RunIn; nil in any other run
 	envs       *environment // of functions whose environment this run has changed
 	short      []byte       // the rest of the block that short strings are cut from
-	shortLeft  int          // blocks that the run may still begin
-	nC         int          // C levels in use, as PUC counts them
 	buffer     []byte
 	gcSettings [2]int // of collectgarbage, without effect
 
@@ -94,6 +73,27 @@ type runState struct {
 	usesKept   bool  // see UseKept
 	keptBefore int64 // the most that libraries kept before the run, or -1 before its first trace
 	tracedAt   int64 // the run's bytes at its last trace
+}
+
+// transient is the part of runState that is zero between runs. Reset and Suspend clear it as a whole.
+type transient struct {
+	errValue Value // what is being thrown
+	errTrace Trace
+	stopErr  error // why the run is being stopped
+
+	first       func() // see InRun; may be nil
+	noCompiling string // see RefuseCompiling
+	keys, argv  *Table // see SetArgGlobals; both may be nil
+
+	nC            int   // C levels in use, as PUC counts them
+	held          int   // calls of Hold without their Release
+	throwing      uint8 // 1 while an error unwinds the stack
+	errDeliberate bool  // see Error.Deliberate
+	begun         bool  // BeginRun was called
+	running       bool  // a run is under way
+	waits         bool  // see Waits
+	between       bool  // OnSlice is called where the run may be suspended
+	atLoop        bool  // OnSlice is called after the jump back of a loop
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -114,7 +114,7 @@ func New() *State {
 	s.main = newThread(s)
 	s.cur = s.main
 	s.globals = newTable(s, 0, 64)
-	s.main.env = s.globals
+	s.main.reset()
 	openLibraries(s)
 	s.markIntrinsics()
 	s.protectGlobals()
@@ -218,19 +218,45 @@ func (s *State) SetGlobal(name string, v Value) {
 	s.globals.set(s, s.Intern(name), v)
 }
 
-// SetInternedGlobal is SetGlobal for a result of Intern. Every script call sets and removes KEYS and ARGV, so it first looks for the
-// name by its address (make bench-instructions).
-func (s *State) SetInternedGlobal(name, v Value) {
-	t := s.globals
-	n := t.hashPosition(name.string().hash)
-	for n.key.p != name.p {
-		if n.next == 0 {
-			t.set(s, name, v)
-			return
-		}
-		n = n.nextNode()
+// argGlobals says where the globals KEYS and ARGV were last found, because every call of a script sets and removes them.
+type argGlobals struct {
+	nodes      unsafe.Pointer // the hash part of the globals at that time
+	keys, argv *node
+	names      [2]unsafe.Pointer // the keys of those nodes
+}
+
+// SetArgGlobals follows BeginRun. It sets the globals KEYS and ARGV, which only that run sees.
+func (s *State) SetArgGlobals(keys, argv *Table) {
+	s.keys, s.argv = keys, argv
+	s.storeArgGlobals(keys, argv)
+}
+
+// storeArgGlobals sets both globals, or removes them if keys is nil.
+func (s *State) storeArgGlobals(keys, argv *Table) {
+	g := &s.argGlobals
+	if g.nodes != s.globals.node || g.keys.key.p != g.names[0] || g.argv.key.p != g.names[1] {
+		s.findArgGlobals()
 	}
-	t.absent, n.val = 0, v.clean()
+	tag := uint64(tagTable)
+	if keys == nil {
+		tag = tagNil
+	}
+	g.keys.val, g.argv.val = Value{unsafe.Pointer(keys), tag}, Value{unsafe.Pointer(argv), tag}
+}
+
+func (s *State) findArgGlobals() {
+	t, keys, argv := s.globals, s.Intern("KEYS"), s.Intern("ARGV")
+	t.set(s, keys, Bool(true)) // inserting one must not take the node of the other
+	t.set(s, argv, Bool(true))
+	find := func(name Value) *node {
+		n := t.hashPosition(name.string().hash)
+		for !RawEqual(n.key, name) {
+			n = n.nextNode()
+		}
+		return n
+	}
+	k, a := find(keys), find(argv)
+	s.argGlobals = argGlobals{t.node, k, a, [2]unsafe.Pointer{k.key.p, a.key.p}}
 }
 
 // Global returns the value of a global variable.

@@ -45,11 +45,13 @@ func (s *State) Suspend(a *Suspended) {
 	if a.spare.main == nil {
 		s.bytes = noMemoryLimit // the stack does not count for the run
 		a.spare.main, a.spare.reuse = newThread(s), new(reuse)
-		a.spare.main.env = s.globals
+		a.spare.main.reset()
 	}
 	s.main, s.cur, s.reuse = a.spare.main, a.spare.main, a.spare.reuse
-	s.running, s.begun, s.between, s.held = false, false, false, 0
-	s.short, s.buffer, s.nC = nil, nil, 0
+	if s.keys != nil {
+		s.storeArgGlobals(nil, nil)
+	}
+	s.transient, s.short, s.buffer = transient{}, nil, nil
 	s.nextStamp()
 
 	l, kept := s.library, &a.library
@@ -66,6 +68,9 @@ func (s *State) Resume(a *Suspended) {
 	}
 	a.spare.main, a.spare.reuse = s.main, s.reuse
 	s.runState = a.run
+	if s.keys != nil {
+		s.storeArgGlobals(s.keys, s.argv)
+	}
 	s.suspended--
 	a.run = runState{} // it must not keep the run's values alive
 	if s.hook != nil {

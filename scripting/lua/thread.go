@@ -13,6 +13,7 @@ import (
 type Thread struct {
 	header
 	status  uint8 // of thread...
+	runs    uint8 // of a main thread; it wraps around
 	id      uint32
 	stamp   stamp
 	s       *State
@@ -62,6 +63,7 @@ const (
 	nativeSlots  = jit.NativeSlots // registers every native may use without asking (LUA_MINSTACK)
 	stackSlack   = 16              // registers above the soft limit that may always be touched
 	initialStack = 64
+	softStep     = 8 // registers by which soft rises up to initialStack
 	maxStackSize = 1 << 22
 
 	threadSize = int64(unsafe.Sizeof(Thread{})) + 4*int64(unsafe.Sizeof(callInfo{}))
@@ -97,15 +99,19 @@ func (t *Thread) reserveTo(end int) {
 func (t *Thread) grow(n int) { t.growTo(t.top + n) }
 
 func (t *Thread) growTo(end int) {
-	soft := t.soft
+	if end <= initialStack { // only a main thread has less, see reset
+		t.setSoft((end + softStep - 1) &^ (softStep - 1))
+		return
+	}
+	soft := max(t.soft, initialStack)
 	for soft < end {
 		soft *= 2
 	}
 	if soft > maxStackSize {
 		t.runtimeError("stack overflow")
 	}
-	if soft+stackSlack > len(t.stack) {
-		t.s.charge(int64(soft+stackSlack-len(t.stack)) * int64(valueSize))
+	if soft+stackSlack > cap(t.stack) {
+		t.s.charge(int64(soft+stackSlack-cap(t.stack)) * int64(valueSize))
 		old := t.stack
 		t.stack = make([]Value, soft+stackSlack)
 		copy(t.stack, old)
@@ -113,7 +119,13 @@ func (t *Thread) growTo(end int) {
 			u.v = &t.stack[u.index()]
 		}
 	}
+	t.setSoft(soft)
+}
+
+// setSoft ends the stack at the slack, so that nothing can write a register that reset would not clear.
+func (t *Thread) setSoft(soft int) {
 	t.soft = soft
+	t.stack = t.stack[:soft+stackSlack]
 }
 
 // pushCall adds a callInfo for a function and returns it.
@@ -156,22 +168,29 @@ func (t *Thread) unwound() {
 	}
 }
 
-// reset clears what a run has left behind. It takes time only for the registers that the run has used.
+// reset puts a main thread to rest. It takes time only for the registers and calls that the run has used.
 func (t *Thread) reset() {
 	t.closeUpvalues(0) // a failed run leaves them open, and a closure that it has stored would reach the registers of later runs
-	clear(t.stack[:t.soft+stackSlack])
-	for i := 1; i < len(t.ci) && t.ci[i].fn != 0; i++ { // a closure would keep a deleted library's machine code mapped
-		t.ci[i].cl, t.ci[i].fn = nil, 0
+	calls := t.ci
+	for i := 1; i < len(calls) && calls[i].fn != 0; i++ { // a closure or a pc would keep a deleted library's code
+		calls[i] = callInfo{}
 	}
-	t.soft = initialStack
-	if len(t.stack) > maxKeptStack {
-		t.stack = make([]Value, initialStack+stackSlack)
+	t.top, t.depth, t.handler, t.status, t.env = 1, 0, -1, threadRunning, t.s.globals
+	t.call.hiddenCalls = hiddenCalls{}
+	clear(t.stack[:t.soft+stackSlack])
+	// Growing takes longer than clearing, so the next run begins with the registers that recent ones have needed.
+	t.runs++
+	switch {
+	case cap(t.stack) > maxKeptStack:
+		t.stack, t.soft = make([]Value, initialStack+stackSlack), initialStack
+	case t.soft > initialStack:
+		t.setSoft(initialStack)
+	case t.runs == 0:
+		t.setSoft(softStep)
 	}
 	if len(t.ci) > maxCallDepth { // with the extra room, the next overflow would be an error in error handling
 		t.ci = make([]callInfo, 4)
 	}
-	t.top, t.depth, t.handler = 1, 0, -1
-	t.call.hiddenCalls = hiddenCalls{}
 }
 
 // maxKeptStack is how many registers stay allocated between runs.

@@ -44,10 +44,10 @@ func (hs *API) bindOptions(f *Frame, places []signature.Place) (lua.Value, error
 			continue
 		}
 		v, err := lua.Bool(true), error(nil)
-		if sig.Params[name.Param].List {
-			v, err = hs.bindList(f, name.Param, places)
+		if b := &f.Cmd.plan.params[name.Param]; b.List {
+			v, err = hs.bindList(f, b, places)
 		} else if !name.Flag {
-			v, err = hs.bindOne(f, name.Param, f.argv[place.At])
+			v, err = hs.bindOne(f, b, f.argv[place.At])
 		}
 		if err != nil {
 			return lua.Nil, err

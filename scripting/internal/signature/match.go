@@ -41,23 +41,40 @@ func (s *Signature) Match(dst []Place, args [][]byte) ([]Place, error) {
 	return places, err
 }
 
-// Matched is the result of an earlier call of Rematch. The zero value is ready for use.
+// Matched has the results of earlier calls of Rematch that did not depend on the text of an argument. The zero value is ready for use.
 type Matched struct {
-	places []Place
-	args   int // every call with so many arguments has these places; 0: they depended on the text of an argument
+	known   [knownCounts]knownPlaces // by the number of arguments, modulo knownCounts
+	scratch []Place
 }
 
-// Rematch is Match, but skips the work if the last result still holds. The places are valid until the next use of last.
-func (s *Signature) Rematch(last *Matched, args [][]byte) ([]Place, error) {
-	if len(args) == last.args {
-		return last.places, nil
+// knownPlaces are those of every call with so many arguments.
+type knownPlaces struct {
+	args   int
+	places []Place
+}
+
+const knownCounts = 8
+
+// Known returns the places of a call with so many arguments, or nil if Rematch has to find them.
+func (m *Matched) Known(args int) []Place {
+	if k := &m.known[uint(args)%knownCounts]; k.args == args {
+		return k.places
 	}
-	places, read, err := s.match(last.places, args)
-	last.places, last.args = places, 0
+	return nil
+}
+
+// Rematch is Match, and notes in m what holds for other calls. The places are valid until the next call of Rematch with m.
+func (s *Signature) Rematch(m *Matched, args [][]byte) ([]Place, error) {
+	places, read, err := s.match(m.scratch, args)
 	if cap(places) > 2*maxParams { // every command would keep its longest call's
-		last.places = nil
-	} else if err == nil && !read {
-		last.args = len(args)
+		return places, err
+	}
+	m.scratch = places
+	if k := &m.known[len(args)%knownCounts]; err == nil && !read {
+		if k.places == nil {
+			k.places = make([]Place, 0, len(places)) // not nil, even without parameters
+		}
+		k.args, k.places = len(args), append(k.places[:0], places...)
 	}
 	return places, err
 }
