@@ -59,7 +59,7 @@ var endings = []ending{
 	{name: "caught error", code: "return select(2, pcall(error, secret))", want: "top-secret"},
 	{name: "stack overflow", code: "local function f(s) return 1 + f(s) end return f(secret)", want: "-ERR user_"},
 	{name: "many results", code: "local function f(n) return n > 0 and 1 + f(n - 1) or 0 end " +
-		"return secret == 'deep' and f(100) or select('#', cmsgpack.unpack(cmsgpack.pack(secret):rep(100)))", want: ":100",
+		"return secret == 'deep' and f(100) or (cmsgpack.unpack(cmsgpack.pack(secret):rep(100)))", want: "top-secret",
 		prepare: func(w *restingWorld) { w.expectReplies("FCALL run 1 key deep", ":100") }},
 	{name: "bind error", only: "module", want: "-ERR n is not an integer", prepare: func(w *restingWorld) { w.options = []string{"N", "x"} }},
 	{name: "syntax error", only: "module", want: "-ERR syntax", prepare: func(w *restingWorld) { w.options = []string{"x"} }},

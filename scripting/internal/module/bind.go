@@ -61,8 +61,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) (err error) {
 			return err
 		}
 	}
-	f.Args = slices.Grow(f.Args, len(plan.positional))[:len(plan.positional)]
-	for i, b := range plan.positional {
+	for _, b := range plan.positional {
 		v := b.absent
 		switch place := &places[b.index]; {
 		case place.N == 0:
@@ -74,7 +73,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) (err error) {
 		if err != nil {
 			return err
 		}
-		f.Args[i] = v
+		f.Args = append(f.Args, v)
 	}
 	if cmd.Signature.Options != nil {
 		options, err := hs.bindOptions(f, places)
@@ -86,12 +85,13 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd *Command) (err error) {
 
 func (hs *API) bindList(f *Frame, b *binding, places []signature.Place) (lua.Value, error) {
 	list, n := hs.state.NewTable(places[b.index].N, 0), 0
+	elements := list.Array() // nothing else refers to the table yet, so it needs no barrier
 	for at := range f.Cmd.Signature.Args(places, b.index) {
 		v, err := hs.bindOne(f, b, f.argv[at])
 		if err != nil {
 			return lua.Nil, err
 		}
-		list.Array()[n] = v // nothing else refers to the table yet, so it needs no barrier
+		elements[n] = v
 		n++
 	}
 	return lua.TableValue(list), nil
@@ -107,7 +107,10 @@ func (hs *API) bindOne(f *Frame, b *binding, arg []byte) (lua.Value, error) {
 	text := hs.state.NewString(arg)
 	if b.key {
 		n := len(f.keys)
-		f.keys = slices.Grow(f.keys, 1)[:n+1] // Pop has cleared the element
+		if n == cap(f.keys) {
+			f.keys = slices.Grow(f.keys, 1)
+		}
+		f.keys = f.keys[:n+1] // Pop has cleared the element
 		k := &f.keys[n]
 		k.name, k.text, k.db, k.param, k.writable = arg, text, hs.run.Ctx.DB, b.index, b.writable
 	}

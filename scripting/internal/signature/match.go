@@ -21,14 +21,20 @@ type Place struct{ At, N, Step int }
 // Args iterates over the indexes of the arguments of parameter i.
 func (s *Signature) Args(places []Place, i int) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		p := places[i]
-		for j := 0; p.Step > 0 && j < p.N; j++ {
-			if !yield(p.At + j*p.Step) {
-				return
-			}
+		p := &places[i]
+		from, to := 0, p.N
+		if p.Step == 0 {
+			from, to = len(s.Params), len(places)
 		}
-		for j := len(s.Params); p.Step == 0 && j < len(places); j++ {
-			if places[j].N == i && !yield(places[j].At) {
+		for j := from; j < to; j++ { // with only one call of yield, the caller's loop is inlined here
+			at := p.At + j*p.Step
+			if p.Step == 0 {
+				if places[j].N != i {
+					continue
+				}
+				at = places[j].At
+			}
+			if !yield(at) {
 				return
 			}
 		}

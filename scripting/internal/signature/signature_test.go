@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/evald/evald/engine/command"
@@ -93,4 +94,27 @@ func FuzzKeys(f *testing.F) {
 			t.Errorf("checked %v, passed %v, %v", checked, passed, err)
 		}
 	})
+}
+
+// TestRematchAgreesWithMatch: the places that are known for one number of arguments are not used for another, or for other text.
+func TestRematchAgreesWithMatch(t *testing.T) {
+	for syntax, known := range map[string]bool{"X key item...": true, "X key [NX] item...": false} {
+		s, err := Parse(syntax)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var m Matched
+		for _, items := range []int{2, 3, 2, 2 + knownCounts, 2, 3} {
+			for _, first := range []string{"a", "NX"} {
+				args := append([][]byte{[]byte("X"), []byte("k")}, slices.Repeat([][]byte{[]byte(first)}, items)...)
+				got := m.Known(len(args))
+				if got == nil {
+					got, _ = s.Rematch(&m, args)
+				}
+				if want, _ := s.Match(nil, args); !slices.Equal(got, want) || (m.Known(len(args)) != nil) != known {
+					t.Errorf("%s with %q: places %v, want %v; known: %v", syntax, args, got, want, m.Known(len(args)))
+				}
+			}
+		}
+	}
 }
