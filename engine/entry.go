@@ -154,7 +154,7 @@ func entryCapacity(e entry) int {
 }
 
 func ttlBytes(e entry) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(e, keyOffset+entryKeyLen(e))), ttlSize)
+	return (*[ttlSize]byte)(unsafe.Add(e, keyOffset+entryKeyLen(e)))[:]
 }
 
 // entryExpire returns the expiry in unix ms, or 0 for none.
@@ -169,7 +169,9 @@ func entryHeapIndex(e entry) int       { return int(binary.LittleEndian.Uint32(t
 func setEntryHeapIndex(e entry, i int) { binary.LittleEndian.PutUint32(ttlBytes(e)[8:], uint32(i)) }
 
 // entryObject returns the object index of a big kind.
-func entryObject(e entry) uint32 { return binary.LittleEndian.Uint32(entryValue(e)) }
+func entryObject(e entry) uint32 {
+	return binary.LittleEndian.Uint32((*[4]byte)(unsafe.Add(e, entryValueOffset(e)))[:])
+}
 
 // newEntry makes a block for key with room for vlen value bytes, which the caller fills.
 func (b *blocks) newEntry(kind Kind, flags uint32, key []byte, vlen int) entry {

@@ -51,6 +51,11 @@ func (db *DB) protects(e entry) bool {
 	return db.marked(e) || db.ks.prefixes.matches(entryKey(e)) && db.id != hiddenID
 }
 
+// mayProtect returns false if there is nothing that could protect e. It is inlined.
+func (db *DB) mayProtect(e entry) bool {
+	return entryMarked(e) || len(db.pins.names) > 0 || len(db.ks.prefixes.list) > 0
+}
+
 // account adds e to the database's memory counts (sign 1) or takes it out of them (sign -1).
 func (db *DB) account(e entry, sign int) {
 	size := int64(sign * entrySize(e))
@@ -58,7 +63,7 @@ func (db *DB) account(e entry, sign int) {
 	if db.id == hiddenID {
 		db.ks.queueOf(entryKey(e)).account(e, sign)
 	}
-	if db.protects(e) {
+	if db.mayProtect(e) && db.protects(e) {
 		db.protected.add(e, sign)
 	}
 	if db.ks.shard != nil {

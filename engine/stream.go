@@ -97,7 +97,9 @@ func (s *Stream) Add(id stream.ID, pairs [][]byte) {
 	if s.db.ks.unit.undo {
 		s.touchMeta()
 	}
-	s.touchEntry(id)
+	var buf [1 + stream.IDSize]byte
+	s.touchKey()
+	s.db.ks.touchWith(entryObject(s.e), stream.AppendEntryKey(buf[:0], id), nil, false) // undo need not search for a new id
 	for _, b := range pairs {
 		s.db.ks.unit.bytes += len(b)
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
+	"github.com/evald/evald/internal/digits"
 )
 
 // WrongType is the error of an operation on a key that holds another type.
@@ -48,7 +49,7 @@ func (ks *Keyspace) stringValue(e entry, scratch []byte) ([]byte, error) {
 	case KindRaw:
 		return entryValue(e), nil
 	case KindInt:
-		return strconv.AppendInt(scratch[:0], int64(binary.LittleEndian.Uint64(entryValue(e))), 10), nil
+		return digits.AppendInt(scratch[:0], int64(binary.LittleEndian.Uint64(entryValue(e)))), nil
 	}
 	return nil, ErrWrongType
 }

@@ -109,11 +109,16 @@ func (v *value) object() (uint32, object) {
 // touch records that element sub of the big value is about to change. Its first call records the change of
 // the key, too.
 func (v *value) touch(sub []byte) {
+	v.touchKey()
+	v.db.ks.touchElement(entryObject(v.e), sub)
+}
+
+// touchKey records the change of a big value's key, unless that has been done.
+func (v *value) touchKey() {
 	if !v.touched {
 		v.touched = true
 		v.db.modified(v.key)
 	}
-	v.db.ks.touchElement(entryObject(v.e), sub)
 }
 
 // grew ends a change of o, whose size was before.
@@ -157,7 +162,7 @@ func (v *value) Finish(class EventClass, event string, changes int) {
 
 // RemoveIfEmpty removes the key, with its "del" event, if the collection has no element.
 func (v *value) RemoveIfEmpty() {
-	if v.e == nil || v.Len() > 0 || entryKind(v.e) == KindStream {
+	if v.e == nil || entryKind(v.e) == KindStream || v.Len() > 0 {
 		return
 	}
 	v.db.remove(v.key, v.e)

@@ -2,9 +2,9 @@ package command
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/digits"
 )
 
 // Hashes declares the hash commands.
@@ -279,7 +279,7 @@ func hincrby(c *Ctx) error {
 	if delta < 0 && old < math.MinInt64-delta || delta > 0 && old > math.MaxInt64-delta {
 		return ErrOverflow
 	}
-	h.Update(c.Args[2], strconv.AppendInt(c.scratch[:0], old+delta, 10))
+	h.Update(c.Args[2], digits.AppendInt(c.scratch[:0], old+delta))
 	h.NotifyField(c.Args[2])
 	h.Finish(engine.EventHash, "hincrby", 1)
 	c.Reply.Int(old + delta)

@@ -246,12 +246,18 @@ func splice(b []byte, off, del int, it *item) []byte {
 	if whole >= del {
 		b = grow(b, old+whole-del)
 	}
-	if whole != del {
+	if whole != del && off+del < old {
 		copy(b[off+whole:], b[off+del:old])
-		b = b[:old+whole-del]
 	}
-	copy(b[off:], it.head[:it.n])
-	bigcopy.Copy(b[off+it.n:], it.str)
+	b = b[:old+whole-del]
+	if it.n == 1 {
+		b[off] = it.head[0]
+	} else {
+		copy(b[off:], it.head[:it.n])
+	}
+	if len(it.str) > 0 {
+		bigcopy.Copy(b[off+it.n:], it.str)
+	}
 	putBack(b[off+size:off+whole], size)
 	if del == 0 {
 		addLen(b, 1)

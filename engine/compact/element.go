@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
+	"github.com/evald/evald/internal/digits"
 )
 
 const (
@@ -63,11 +64,11 @@ func (e Elem) Float() float64 {
 func (e Elem) Bytes() []byte { return e.str }
 
 // AppendTo appends the element's text to dst. A float's text is the shortest that reads back as the same
-// value. Callers that print scores use Float instead, because they know the format.
+// value. Callers that print scores use Float instead, because they know the format. It may overwrite unused capacity.
 func (e Elem) AppendTo(dst []byte) []byte {
 	switch e.kind {
 	case intKind:
-		return strconv.AppendInt(dst, int64(e.bits), 10)
+		return digits.AppendInt(dst, int64(e.bits))
 	case floatKind:
 		return strconv.AppendFloat(dst, e.Float(), 'g', -1, 64)
 	}
@@ -205,8 +206,10 @@ type item struct {
 func (it *item) size() int { return it.n + len(it.str) }
 
 func itemOf(s []byte) item {
-	if v, ok := decimal.ParseInt(s); ok {
-		return intItem(v)
+	if decimal.MayBeInt(s) {
+		if v, ok := decimal.ParseInt(s); ok {
+			return intItem(v)
+		}
 	}
 	it := item{str: s}
 	switch n := len(s); {

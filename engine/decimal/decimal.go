@@ -4,6 +4,9 @@ package decimal
 // MaxLen is the length of the longest text of an int64.
 const MaxLen = 20
 
+// MayBeInt reports whether s begins as ParseInt requires. It is inlined, and so spares most words the call.
+func MayBeInt(s []byte) bool { return len(s) > 0 && s[0] <= '9' }
+
 // ParseInt reads the text of an int64 exactly as strconv.AppendInt writes it: no plus sign, no space, no
 // leading zero.
 func ParseInt(s []byte) (int64, bool) {

@@ -10,10 +10,10 @@ package listpack
 
 import (
 	"encoding/binary"
-	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/digits"
 )
 
 const (
@@ -67,9 +67,20 @@ func Next(lp []byte, p int) int {
 
 // Skip returns the offset just behind the element at p, which may be the terminator's.
 func Skip(lp []byte, p int) int {
+	if n := strides[lp[p]]; n != 0 {
+		return p + int(n)
+	}
 	n := entrySize(lp[p:])
 	return p + n + backlenSize(n)
 }
+
+// strides has the size of a small number or a short text with its back length, by its first byte. It is 0 for other elements.
+var strides = func() (t [256]uint8) {
+	for c := range 0xE0 {
+		t[c] = uint8(entrySize([]byte{byte(c)}) + 1)
+	}
+	return t
+}()
 
 // Last returns the offset of the last element, or End.
 func Last(lp []byte) int { return Prev(lp, len(lp)-1) }
@@ -130,6 +141,9 @@ func Get(lp []byte, p int) (text []byte, n int64, isInt bool) {
 
 // Int returns the element at p as a number; ok is false if it is text.
 func Int(lp []byte, p int) (n int64, ok bool) {
+	if c := lp[p]; c < 0x80 {
+		return int64(c), true
+	}
 	_, n, ok = Get(lp, p)
 	return n, ok
 }
@@ -138,15 +152,17 @@ func Int(lp []byte, p int) (n int64, ok bool) {
 func Text(lp []byte, p int, buf []byte) []byte {
 	text, n, isInt := Get(lp, p)
 	if isInt {
-		return strconv.AppendInt(buf[:0], n, 10)
+		return digits.AppendInt(buf[:0], n)
 	}
 	return text
 }
 
 // Append adds s at the end, as a number if it reads back as the same text.
 func Append(lp, s []byte) []byte {
-	if n, ok := decimal.ParseInt(s); ok {
-		return AppendInt(lp, n)
+	if decimal.MayBeInt(s) {
+		if n, ok := decimal.ParseInt(s); ok {
+			return AppendInt(lp, n)
+		}
 	}
 	start := len(lp) - 1
 	lp = lp[:start]
@@ -187,8 +203,11 @@ func appendIntEntry(b []byte, v int64) []byte {
 
 // finish closes the element that begins at start: back length, terminator, header.
 func finish(lp []byte, start int) []byte {
-	lp = appendBacklen(lp, len(lp)-start)
-	lp = append(lp, terminator)
+	if n := len(lp) - start; n <= 127 {
+		lp = append(append(lp, byte(n)), terminator)
+	} else {
+		lp = append(appendBacklen(lp, n), terminator)
+	}
 	addCount(lp, 1)
 	setTotal(lp)
 	return lp
@@ -196,6 +215,10 @@ func finish(lp []byte, start int) []byte {
 
 // SetInt replaces the number at p by v. The listpack may move when the encodings differ in size.
 func SetInt(lp []byte, p int, v int64) []byte {
+	if lp[p] < 0x80 && uint64(v) < 0x80 {
+		lp[p] = byte(v)
+		return lp
+	}
 	var buf [16]byte
 	b := appendIntEntry(buf[:0], v)
 	b = appendBacklen(b, len(b))

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/decimal"
+	"github.com/evald/evald/internal/digits"
 )
 
 // An ID names an entry: unix milliseconds and a sequence number within them.
@@ -55,11 +56,14 @@ func (a ID) Prev() (id ID, ok bool) {
 	return a, false
 }
 
-// AppendText appends "ms-seq".
-func (a ID) AppendText(b []byte) []byte {
-	b = strconv.AppendUint(b, a.Ms, 10)
-	b = append(b, '-')
-	return strconv.AppendUint(b, a.Seq, 10)
+// AppendText appends "ms-seq". It may overwrite unused capacity.
+func (a ID) AppendText(b []byte) []byte { return appendUint(append(appendUint(b, a.Ms), '-'), a.Seq) }
+
+func appendUint(b []byte, n uint64) []byte {
+	if n > math.MaxInt64 {
+		return strconv.AppendUint(b, n, 10)
+	}
+	return digits.AppendInt(b, int64(n))
 }
 
 func (a ID) String() string { return string(a.AppendText(nil)) }

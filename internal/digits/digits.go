@@ -24,7 +24,10 @@ func eight(n uint32) uint64 {
 
 // AppendInt is strconv.AppendInt in base 10, except that it may also overwrite unused capacity.
 func AppendInt(dst []byte, n int64) []byte {
-	if uint64(n-1) >= 1e16-1 || cap(dst)-len(dst) < room {
+	if uint64(n) <= 9 {
+		return append(dst, byte('0'+n))
+	}
+	if uint64(n) >= 1e16 || cap(dst)-len(dst) < room {
 		return strconv.AppendInt(dst, n, 10)
 	}
 	first := uint64(n)
