@@ -95,12 +95,12 @@ func (ks *Keyspace) HasSuspended() bool { return len(ks.suspended) > 0 }
 // maxReads is how many reads are buffered before they are added to the read set.
 const maxReads = 1 << 14
 
-func (ks *Keyspace) keyHash(db uint8, key []byte) uint64 {
-	if ks.hashSeed == (maphash.Seed{}) {
-		ks.hashSeed = maphash.MakeSeed()
-	}
-	return maphash.Bytes(ks.hashSeed, key) + uint64(db)*0x9e3779b97f4a7c15
-}
+func (ks *Keyspace) keyHash(db uint8, key []byte) uint64 { return inDB(db, ks.nameHash(key)) }
+
+// nameHash is the part of keyHash that is the same in all databases.
+func (ks *Keyspace) nameHash(key []byte) uint64 { return maphash.Bytes(ks.hashSeed, key) }
+
+func inDB(db uint8, nameHash uint64) uint64 { return nameHash + uint64(db)*0x9e3779b97f4a7c15 }
 
 // checkRead adds key, whose keyHash is h, to the running unit's read set. It panics with Conflict if the key is in a suspended unit's
 // write set.

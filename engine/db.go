@@ -9,18 +9,23 @@ import (
 // find returns the live entry of key or nil. It removes an expired entry, with its event, as Redis does. While
 // another node leads, it only hides the entry.
 func (db *DB) find(key []byte) entry {
-	db.ks.read(db, key)
 	e := db.dict.Find(key)
+	if db.ks.notesReads() {
+		db.ks.noteRead(db, key, e != nil)
+	}
+	if e == nil || entryKind(e) != kindHashTimed && entryKind(e) != KindHashBig && (!entryHas(e, flagTTL) || db.ks.now <= entryExpire(e)) {
+		return e // nothing of it has expired
+	}
 	if db.ks.passive() {
-		if e != nil && db.over(e) {
+		if db.over(e) {
 			return nil
 		}
 		return e
 	}
-	if e != nil && entryHas(e, flagTTL) && db.expired(e) {
+	if entryHas(e, flagTTL) && db.expired(e) {
 		return nil
 	}
-	if e != nil && db.fieldsMayExpire(e) && db.ks.unit.active {
+	if db.fieldsMayExpire(e) && db.ks.unit.active {
 		_, e = db.expireFields(key, e, math.MaxInt)
 	}
 	return e
@@ -79,7 +84,7 @@ func (db *DB) touchEntry(key []byte, old entry, removed bool) {
 		keepForUndo(old)
 	}
 	db.ks.record(t)
-	if removed {
+	if removed && len(db.pins.names) > 0 {
 		db.changePin(key, false)
 	}
 }

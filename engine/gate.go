@@ -38,11 +38,25 @@ func (g *gate) wroteAll(turn uint64) {
 
 // read notes that the unit looked at key.
 func (ks *Keyspace) read(db *DB, key []byte) {
-	g := &ks.gate
-	if !ks.checksReads && g.last <= g.committed {
-		return
+	if ks.notesReads() {
+		ks.noteRead(db, key, false)
 	}
-	hash := ks.keyHash(uint8(db.id), key)
+}
+
+func (ks *Keyspace) notesReads() bool { return ks.checksReads || ks.gate.last > ks.gate.committed }
+
+// noteRead is the work of read. found says that the last lookup in the table has found key, whose hash the table then keeps.
+func (ks *Keyspace) noteRead(db *DB, key []byte, found bool) {
+	note := db.dict.Note()
+	hash := *note
+	if !found || hash == 0 {
+		hash = ks.nameHash(key)
+		if found {
+			*note = hash
+		}
+	}
+	g := &ks.gate
+	hash = inDB(uint8(db.id), hash)
 	if ks.checksReads {
 		ks.checkRead(uint8(db.id), key, hash)
 	}

@@ -185,6 +185,7 @@ func New(o Options) *Keyspace {
 		MaxMedium: maxMedium,
 		named:     map[byte]RowSource{}}
 	ks.keys = &hashKeys{siphash.RandomKey(), siphash.RandomKey()}
+	ks.hashSeed = maphash.MakeSeed()
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}
 	ks.makeDatabases(min(o.Databases, hiddenID))

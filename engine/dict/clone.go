@@ -9,6 +9,7 @@ import (
 // they are and hashes nothing. clone must not change d.
 func (d *Dict) Clone(clone func(Entry) Entry) *Dict {
 	c := &Dict{hashKey: d.hashKey, keyOff: d.keyOff, weak: d.weak, used: d.used, depth: d.depth, newDepth: d.newDepth}
+	c.lookups = new(lookups)
 	const group = 16
 	for i := range d.n {
 		if i%group == 0 {

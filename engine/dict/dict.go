@@ -45,10 +45,7 @@ type Dict struct {
 	n       uint64 // buckets in use; mask+1 <= n < 2*(mask+1), or 0 while nothing was ever inserted
 	mask    uint64 // 2^level - 1; buckets below n-(mask+1) are already split for the next level
 	pages   []page
-
-	// recent is the slot that was found last, because scripts call several commands on one key. Everything
-	// that moves entries clears it.
-	recent *Entry
+	*lookups
 
 	depth    int       // upper bound of the buckets in any chain
 	newDepth int       // the same for the chains that were split at this level
@@ -62,7 +59,7 @@ func New(keyOff int) *Dict {
 	if keyOff < 4 {
 		panic("dict: key offset leaves no room for the key's length")
 	}
-	return &Dict{hashKey: new(siphash.RandomKey()), keyOff: keyOff, depth: 1}
+	return &Dict{hashKey: new(siphash.RandomKey()), keyOff: keyOff, depth: 1, lookups: new(lookups)}
 }
 
 // NewWeak returns an empty dict that does not keep its entries alive. An entry must live until it has left the table.
@@ -73,7 +70,7 @@ func NewWeak(keyOff int) *Dict {
 }
 
 // SetHashKey replaces the random key of an empty dict. Dicts with the same key scan in the same order.
-func (d *Dict) SetHashKey(key *siphash.Key) { d.hashKey = key }
+func (d *Dict) SetHashKey(key *siphash.Key) { d.hashKey, d.missed.size = key, 0 }
 
 // Len returns the number of entries.
 func (d *Dict) Len() int { return d.used }
@@ -127,13 +124,32 @@ func (d *Dict) FindSlot(key []byte) *Entry {
 	if s := d.recent; s != nil && d.equal(*s, key) {
 		return s
 	}
+	if d.hints != nil {
+		if hash, ok := d.hints.take(key); ok {
+			if s := d.search(key, hash); s != nil {
+				return s
+			}
+		}
+	}
+	if d.missed.is(key) {
+		return d.search(key, d.missed.hash)
+	}
 	hash := d.hashKey.Sum(key)
+	s := d.search(key, hash)
+	if s == nil {
+		d.missed.set(key, hash)
+	}
+	return s
+}
+
+// search returns the slot of key in the chain of hash, or nil.
+func (d *Dict) search(key []byte, hash uint64) *Entry {
 	b, probe := d.bucket(d.home(hash)), probeOf(hash)
 	for {
 		for m := b.match(probe); m != 0; m &= m - 1 {
 			s := &b.slots[slotOf(m)]
 			if d.equal(*s, key) {
-				d.recent = s
+				d.recent, d.recentHash, d.recentNote = s, hash, 0
 				return s
 			}
 		}
@@ -150,7 +166,10 @@ func (d *Dict) Insert(e Entry) {
 	if d.n == 0 {
 		d.addBucket()
 	}
-	hash := d.hashKey.Sum(d.Key(e))
+	key, hash := d.Key(e), d.missed.hash
+	if !d.missed.is(key) {
+		hash = d.hashKey.Sum(key)
+	}
 	d.put(d.home(hash), tagOf(hash), e)
 	d.used++
 	if d.paused == 0 {
@@ -209,19 +228,19 @@ func (d *Dict) Replace(key []byte, e Entry) (old Entry) {
 
 // Delete removes and returns the entry with the key, or returns nil.
 func (d *Dict) Delete(key []byte) Entry {
-	if d.used == 0 {
+	slot := d.FindSlot(key)
+	if slot == nil {
 		return nil
 	}
-	d.recent = nil
-	hash := d.hashKey.Sum(key)
-	home, probe := d.home(hash), probeOf(hash)
+	d.recent, d.missed.size = nil, 0 // the hash key of an empty dict may change
+	home, probe := d.home(d.recentHash), probeOf(d.recentHash)
 	for b := d.bucket(home); ; b = b.child() {
 		for m := b.match(probe); m != 0; m &= m - 1 {
 			i := slotOf(m)
-			e := b.slots[i]
-			if !d.equal(e, key) {
+			if &b.slots[i] != slot {
 				continue
 			}
+			e := *slot
 			b.clear(i)
 			d.used--
 			if d.paused == 0 {
@@ -233,7 +252,7 @@ func (d *Dict) Delete(key []byte) Entry {
 			return e
 		}
 		if !b.chained() {
-			return nil
+			panic("dict: a slot is not in the chain of its hash")
 		}
 	}
 }
@@ -257,7 +276,7 @@ func (d *Dict) Reserve(n int) {
 	}
 }
 
-// MemUsage returns the bytes that the table takes, without the entries.
+// MemUsage returns the bytes that the table takes, without the entries and without lookups, which does not grow with them.
 func (d *Dict) MemUsage() int {
 	buckets := d.children + len(d.spare)
 	if last := len(d.pages) - 1; last >= 0 {
