@@ -5,6 +5,8 @@ package resp
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/bigcopy"
@@ -175,6 +177,9 @@ func (r *Reader) Next() ([][]byte, error) {
 			if r.pos >= len(r.buf) {
 				return nil, nil
 			}
+			if args := r.arrived(); args != nil {
+				return args, nil
+			}
 			if r.buf[r.pos] != '*' {
 				args, ok, err := r.inline()
 				if !ok || err != nil || len(args) > 0 {
@@ -196,42 +201,49 @@ func (r *Reader) Next() ([][]byte, error) {
 			if n <= 0 {
 				continue
 			}
-			if args := r.arrived(n); args != nil {
-				return args, nil
-			}
 			r.left = n
 		}
 		return r.multibulk()
 	}
 }
 
-// arrived is multibulk for the usual command: all its n arguments are in the buffer, with valid lengths of up to five digits. For any
-// other it returns nil and consumes nothing.
-func (r *Reader) arrived(n int) [][]byte {
-	if n > min(cap(r.args), keepArgs) || r.Unauthenticated {
+// arrived parses the usual command in one pass: all its arguments are in the buffer, and each length is valid and has up to five
+// digits. For any other it returns nil and consumes nothing.
+func (r *Reader) arrived() [][]byte {
+	buf := r.buf
+	n, at := digitLine(buf, r.pos, '*'), r.pos+len("*1\r\n")
+	if n > 9 {
+		n, at = header(buf, r.pos, '*')
+	}
+	if n <= 0 || n > min(cap(r.args), keepArgs) || r.Unauthenticated {
 		return nil
 	}
-	args, rest := r.args[:n], r.buf[r.pos:]
+	args := r.args[:n]
 	for i := range args {
-		if len(rest) < len("$12345\r") || rest[0] != '$' || rest[1]-'0' > 9 {
-			return nil
-		}
-		size, at := int(rest[1]-'0'), 2
-		for ; rest[at] != '\r'; at++ {
-			if rest[at]-'0' > 9 || size == 0 || at == len("$12345") {
+		size, from := digitLine(buf, at, '$'), at+len("$1\r\n")
+		if size > 9 {
+			if size, from = header(buf, at, '$'); size < 0 {
 				return nil
 			}
-			size = 10*size + int(rest[at]-'0')
 		}
-		end := at + 2 + size
-		if end+2 > len(rest) || size > r.MaxBulk {
+		end := from + size
+		at = end + 2
+		if at > len(buf) || size > r.MaxBulk {
 			return nil
 		}
-		args[i], rest = rest[at+2:end:end], rest[end+2:]
+		args[i] = buf[from:end:end]
 	}
-	r.pos = len(r.buf) - len(rest)
-	r.base = r.pos
+	r.pos, r.base = at, at
 	return args
+}
+
+// digitLine returns the number of a line of the given kind with one digit. For anything else it returns more than 9.
+func digitLine(buf []byte, at int, kind uint32) int {
+	if at+4 > len(buf) {
+		return 10
+	}
+	line := binary.LittleEndian.Uint32(buf[at:at+4]) ^ (kind | '0'<<8 | '\r'<<16 | '\n'<<24)
+	return int(bits.RotateLeft32(line, -8))
 }
 
 // multibulk parses the arguments of the current command, as far as they have arrived.

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"encoding/binary"
 	"strconv"
 
 	"github.com/evald/evald/engine/command"
@@ -99,17 +100,26 @@ func (w *Writer) Bulk(b []byte) {
 		return
 	}
 	if n, at := len(b), len(w.Buf); n < 100 && cap(w.Buf)-at >= n+7 { // the elements of collections
-		out := w.Buf[at : at+n+7]
-		out[0], out[1] = '$', byte('0'+n/10)
+		out, ones := w.Buf[at:at+n+7], uint32(n)
+		line := uint32('$')
 		if n >= 10 {
+			out[0], line, ones = '$', '0'+ones/10, ones%10
 			out, at = out[1:], at+1
 		}
-		out[1], out[2], out[3] = byte('0'+n%10), '\r', '\n'
-		copy(out[4:], b)
-		out[4+n], out[5+n] = '\r', '\n'
+		binary.LittleEndian.PutUint32(out, line|('0'+ones)<<8|lineEnd<<16)
+		binary.LittleEndian.PutUint16(out[4+n:6+n], lineEnd)
 		w.Buf = w.Buf[:at+n+6]
+		copy(out[4:4+n], b)
 		return
 	}
+	w.longBulk(b)
+}
+
+// lineEnd is CR LF as a little-endian number.
+const lineEnd = '\r' | '\n'<<8
+
+// longBulk writes a string that is within the limit.
+func (w *Writer) longBulk(b []byte) {
 	if cap(w.Buf)-len(w.Buf) < len(b)+frame {
 		w.grow(len(b))
 	}
@@ -129,7 +139,13 @@ func (w *Writer) BulkString(s string) {
 }
 
 // Status writes a status line.
-func (w *Writer) Status(s string) { w.line('+', s) }
+func (w *Writer) Status(s string) {
+	if s == "OK" {
+		w.Buf = append(w.Buf, '+', 'O', 'K', '\r', '\n')
+		return
+	}
+	w.line('+', s)
+}
 
 // Error writes an error. As in Redis, line breaks at its end are dropped, and others become spaces.
 func (w *Writer) Error(msg string) {
