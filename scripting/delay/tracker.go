@@ -42,10 +42,26 @@ type Client struct {
 	at      int64     // waited covers the time from the input's arrival until then
 	waited  breakdown // shared by the calls of a pipeline, because each waits for those before it
 	replied uint64    // the latest iteration that served the client
-	unit    []group   // calls of the running execution unit
+
+	// The calls of the running execution unit. Most units have one, which so needs no copy of waited.
+	last    call // stats is nil if there is none
+	earlier []earlierCall
 
 	parked, resumed bool
 	parkedFor       Cause
+}
+
+// A call is a finished run whose unit has not ended.
+type call struct {
+	stats    *Stats
+	resets   uint32
+	at       int64 // when it ended
+	loop, gc int64 // what it has waited for while it ran
+}
+
+type earlierCall struct {
+	call
+	before breakdown // what it had waited for when it began
 }
 
 // A group is calls of one function that waited alike and need the same commit. Counters are updated once per group.
@@ -135,7 +151,8 @@ func (t *Tracker) Replied(c *Client) { c.replied = t.iteration }
 // Park records that the client's commands wait for cause until Resume.
 func (t *Tracker) Park(c *Client, cause Cause, now int64) {
 	t.charge(&c.waited, c.at, now)
-	c.at, c.parked, c.parkedFor, c.unit = max(c.at, now), true, cause, c.unit[:0]
+	c.at, c.parked, c.parkedFor = max(c.at, now), true, cause
+	c.last.stats, c.earlier = nil, nil
 }
 
 // Resume ends a client's wait. A wait without Park, such as that of BLPOP or CLIENT PAUSE, is intended and does not count.
@@ -160,45 +177,51 @@ func (t *Tracker) Ran(c *Client, s *Stats, from, to, nanos, collected int64) {
 	if to-c.at > gcSuspect {
 		t.checkIteration(to)
 	}
+	if c.HasCalls() {
+		c.earlier = append(c.earlier, earlierCall{c.last, c.waited})
+	}
 	t.charge(&c.waited, c.at, from)
 	c.at = max(c.at, from)
-	c.unit = append(c.unit, group{})
-	g := &c.unit[len(c.unit)-1]
-	g.stats, g.resets, g.at, g.waited, g.calls = s, s.resets, to, c.waited, 1
 	if from < t.stalled {
 		collected = max(collected, t.stalls[GC].overlap(from, to))
 	}
-	g.waited[GC] += collected
-	g.waited[Loop] += max(0, to-from-nanos-collected)
+	l := &c.last
+	l.stats, l.resets, l.at, l.loop, l.gc = s, s.resets, to, max(0, to-from-nanos-collected), collected
 }
 
 // HasCalls reports whether the client's execution unit has run a script.
-func (c *Client) HasCalls() bool { return len(c.unit) > 0 }
+func (c *Client) HasCalls() bool { return c.last.stats != nil }
 
 // EndUnit records that the replies to the unit's calls wait for commit batch seq, or for none if that is 0.
 func (t *Tracker) EndUnit(c *Client, seq uint64) {
-	for i := range c.unit {
-		c.unit[i].seq = seq
-		t.add(&c.unit[i])
-		c.unit[i].stats = nil
+	if len(c.earlier) > 0 {
+		for i := range c.earlier {
+			t.add(&c.earlier[i].call, &c.earlier[i].before, seq)
+		}
+		clear(c.earlier)
+		c.earlier = c.earlier[:0]
+		if cap(c.earlier) > keptCalls {
+			c.earlier = nil
+		}
 	}
-	c.unit = c.unit[:0]
-	if cap(c.unit) > keptCalls {
-		c.unit = nil
+	if c.HasCalls() {
+		t.add(&c.last, &c.waited, seq)
+		c.last.stats = nil
 	}
 }
 
-// add puts a single call into a recent group that matches, or into a new one.
-func (t *Tracker) add(call *group) {
-	for i := len(t.open) - 1; i >= max(0, len(t.open)-lookBack); i-- {
-		g := &t.open[i]
-		if g.stats != call.stats || g.durable || g.seq != call.seq || g.resets != call.resets || call.at-g.at > similar {
+// add puts a call into a recent group that matches, or into a new one. b is what the call had waited for when it began.
+func (t *Tracker) add(c *call, b *breakdown, seq uint64) {
+	recent := t.open[max(0, len(t.open)-lookBack):]
+	for i := len(recent) - 1; i >= 0; i-- {
+		g := &recent[i]
+		if c.at-g.at > similar || g.stats != c.stats || g.durable || g.seq != seq || g.resets != c.resets {
 			continue
 		}
-		a, b := &g.waited, &call.waited
-		extra := b[Loop] - a[Loop] - (call.at - g.at) // the group will be charged from g.at on
-		if max(extra, -extra) <= similar && a[Script] == b[Script] && a[Fsync] == b[Fsync] && a[Raft] == b[Raft] && a[GC] == b[GC] &&
-			a[Store] == b[Store] {
+		a := &g.waited
+		extra := b[Loop] + c.loop - a[Loop] - (c.at - g.at) // the group will be charged from g.at on
+		if -similar <= extra && extra <= similar && a[Script] == b[Script] && a[Fsync] == b[Fsync] && a[Raft] == b[Raft] &&
+			a[GC] == b[GC]+c.gc && a[Store] == b[Store] {
 			g.calls++
 			g.extra += extra
 			g.longest = max(g.longest, extra)
@@ -206,7 +229,11 @@ func (t *Tracker) add(call *group) {
 		}
 	}
 	if len(t.open) < maxGroups {
-		t.open = append(t.open, *call)
+		t.open = append(t.open, group{})
+		g := &t.open[len(t.open)-1]
+		g.stats, g.resets, g.seq, g.at, g.waited, g.calls = c.stats, c.resets, seq, c.at, *b, 1
+		g.waited[Loop] += c.loop
+		g.waited[GC] += c.gc
 	}
 }
 

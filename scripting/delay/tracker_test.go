@@ -72,6 +72,21 @@ func TestBusyLoopIsNotASlowDisk(t *testing.T) {
 	w.expect(t, [Causes]Counter{Loop: {60 * ms, 30 * ms, 2}, Fsync: {4 * ms, 2 * ms, 2}})
 }
 
+func TestCallsOfOneTransaction(t *testing.T) {
+	w := newWorld()
+	w.Begin(10 * ms)
+	w.Arrive(&w.client, false)
+	var second Stats
+	w.Ran(&w.client, &w.stats, 12*ms, 15*ms, ms, ms)
+	w.Ran(&w.client, &second, 15*ms, 16*ms, ms, 0)
+	w.EndUnit(&w.client, 0)
+	w.End(20 * ms)
+	w.expect(t, [Causes]Counter{Loop: {8 * ms, 8 * ms, 1}, GC: {ms, ms, 0}})
+	if want := ([Causes]Counter{Loop: {9 * ms, 9 * ms, 1}}); second.By != want {
+		t.Errorf("waits of the second call = %v, want %v", second.By, want)
+	}
+}
+
 func TestResetDropsCallsInFlight(t *testing.T) {
 	w := newWorld()
 	w.Begin(ms)
