@@ -23,13 +23,6 @@ func (r *Runtime) call(c *lua.Call) int {
 // pcall is redis.pcall. It returns an error as a table.
 func (r *Runtime) pcall(c *lua.Call) int { return c.Return1(r.invoke(c, redisForm)) }
 
-// site is the cache of one call instruction: the command that its first argument names.
-type site struct {
-	name  lua.Value
-	spec  *command.Spec
-	epoch uint64 // of the command table when spec was looked up
-}
-
 // invoke runs the command that the arguments give and returns its reply as a Lua value. sink.failed says
 // whether the reply is an error.
 func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
@@ -48,7 +41,10 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	} else {
 		u.sink.unused = !c.Wanted()
 	}
-	spec := r.resolve(c)
+	spec := r.opt.Env.Table.Lookup(u.argv[0])
+	if spec != nil && spec.HasSubcommands() {
+		spec = r.resolve(u.argv)
+	}
 	if r.taping() {
 		return r.executeTaped(c, spec, d)
 	}
@@ -170,21 +166,11 @@ const longCalls = 100_000
 // call ended cannot serve as the time at which the next one begins.
 const longGap = 500
 
-// resolve finds the command that the arguments name. It looks into the cache of the call site first.
-func (r *Runtime) resolve(c *lua.Call) *command.Spec {
-	name := c.Arg(1)
-	slot := c.SiteCache()
-	if slot != nil {
-		if s, ok := (*slot).(*site); ok && lua.Same(s.name, name) && s.epoch == r.opt.Env.Table.Epoch() {
-			return s.spec
-		}
-	}
-	spec, err := r.opt.Env.Table.Resolve(r.run.argv)
+// resolve returns the command that argv names, or nil. It is for the calls whose first argument does not name one alone.
+func (r *Runtime) resolve(argv [][]byte) *command.Spec {
+	spec, err := r.opt.Env.Table.Resolve(argv)
 	if err != nil {
-		return r.container(r.run.argv)
-	}
-	if slot != nil && spec.Parent() == nil && len(spec.Sub) == 0 && !name.Temporary() {
-		*slot = &site{name, spec, r.opt.Env.Table.Epoch()}
+		return r.container(argv)
 	}
 	return spec
 }

@@ -48,7 +48,7 @@ type waits struct {
 	member    *member
 	paused    *pauser
 	running   *running
-	contain   func(c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64)
+	contain   func(p any, c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64)
 	endUnit   func(c *conn, from output.Mark)
 	ownUnit   func(f func()) (ok bool)
 
@@ -243,7 +243,8 @@ func (t *waits) rerun(w *wait) {
 
 // rerunUnit runs the command as a unit. The wait ends unless the command must go on waiting.
 func (t *waits) rerunUnit(w *wait, x *command.Ctx, from output.Mark) {
-	defer t.contain(w.c, x, w.c.DB, from, t.running.units)
+	db, units := w.c.DB, t.running.units
+	defer func() { t.contain(recover(), w.c, x, db, from, units) }()
 	t.running.replyAt, t.running.asOther = from, false
 	t.ks.Begin(true)
 	t.ks.RunOnce() // only the end of a script would wake it again

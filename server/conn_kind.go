@@ -45,7 +45,8 @@ func (c *conn) runsCommands() bool { return c.kind < sentinelClient && !c.isRepl
 
 // converse handles the input of the other clients.
 func (s *Server) converse(c *conn, x *command.Ctx, from output.Mark) {
-	defer s.contain(c, x, c.DB, from, s.running.units)
+	db, units := c.DB, s.running.units
+	defer func() { s.contain(recover(), c, x, db, from, units) }()
 	switch {
 	case c.kind == peerLink:
 		s.group.receive(c, x.Args)

@@ -122,9 +122,14 @@ func (l *clients) writable(c *conn) {
 	}
 }
 
+// mayExceedLimit reports whether limitOutput needs to look at c.
+func (c *conn) mayExceedLimit() bool {
+	return c.out.Len() >= keepOutput || c.out.Overflowed() || c.usage.softSince != 0
+}
+
 // limitOutput closes a client whose output has passed client-output-buffer-limit.
 func (l *clients) limitOutput(c *conn) {
-	if c.out.Len() < keepOutput && !c.out.Overflowed() && c.usage.softSince == 0 || c.flags&closed != 0 {
+	if !c.mayExceedLimit() || c.flags&closed != 0 {
 		return
 	}
 	if c.isReplica() { // replication has its own limits

@@ -31,12 +31,17 @@ func (m *memoryUse) sizeStore() {
 	}
 }
 
+// mayEvict reports whether evict can have work: there is a limit, there was one at its last call, or dead letters may need trimming.
+func (m *memoryUse) mayEvict() bool {
+	return m.config.MaxMemory != 0 || m.limited || m.triggers.LettersUnchecked()
+}
+
 // evict deletes keys until the memory is within maxmemory or the time is used up. It returns false if no
 // key is left that may be evicted. Nothing is evicted during CLIENT PAUSE, while another node leads, or inside a script or
 // transaction: no key may vanish in the middle of a unit.
 func (m *memoryUse) evict() bool {
 	limit := int64(m.config.MaxMemory)
-	m.indexWork, m.heldUp = m.pendingIndexWork(), false
+	m.indexWork, m.heldUp, m.limited = m.pendingIndexWork(), false, limit != 0
 	var reserve int64
 	if m.indexWork.Reserved == 0 {
 		m.dataCeiling = 0

@@ -16,7 +16,7 @@ import (
 //
 //	execute   called by process for each command that a client has sent
 //	dispatch  finds the command, asks command.Check, then queues, parks or runs it
-//	call      runs its handler by command.Call
+//	runUnit   runs its handler by command.Call
 //	fire      runs the triggers of its changes, which may undo it (triggers.go)
 //	endUnit   tells other clients what has changed, and makes the reply wait until it is durable
 
@@ -96,8 +96,8 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
-	if s.busy.depth == 0 && c.runsCommands() { // its invalidations precede the reply, and stay if that is taken back
-		s.env.OutOfMemory = !s.memory.evict()
+	if s.busy.depth == 0 && (s.env.OutOfMemory || s.env.EvictionHeldUp || s.memory.mayEvict()) && c.runsCommands() {
+		s.env.OutOfMemory = !s.memory.evict() // its invalidations precede the reply, and stay if that is taken back
 		s.env.EvictionHeldUp = s.memory.heldUp
 	}
 	from := c.out.Mark()
@@ -130,28 +130,33 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	}
 	if c.out.Grew(from) {
 		s.clients.wrote(c)
-		s.clients.limitOutput(c)
+		if c.mayExceedLimit() {
+			s.clients.limitOutput(c)
+		}
 	} else if c.flags&closeAfter != 0 {
 		s.clients.wrote(c)
 	}
 }
 
-// dispatch takes a command through its stages. A stage that returns true has dealt with the command. The reply begins at from.
+// dispatch takes a command through its stages. The reply begins at from.
 func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
-	args := x.Args
-	defer s.contain(c, x, c.DB, from, s.running.units)
+	db, units, returned := c.DB, s.running.units, false
+	defer func() {
+		if !returned {
+			s.contain(recover(), c, x, db, from, units)
+		}
+	}()
 	switch {
 	case s.paused.all && s.member.transferring(): // even an error would wait for a confirmation that never comes
-		c.postpone(forPause, args)
-	case s.unknown(c, x):
-	case s.refusedOrRouted(c, x):
+		c.postpone(forPause, x.Args)
+	case !s.admits(c, x):
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
-		c.postpone(s.paused.reason(), args)
+		c.postpone(s.paused.reason(), x.Args)
 	case s.indexWaits.concerns(c) && s.busy.depth == 0 && s.indexWaits.delaysWrite(c, x):
 	case (s.flow.store != nil || s.flow.jammed) && s.flow.delaysWrite(c, x):
 	case c.Tx.Open && !s.transactions.runsAtOnce(x.Spec):
-		c.Tx.Queue(session.Command{Spec: x.Spec, Args: cloneArgs(args), HasID: x.HasID})
+		c.Tx.Queue(session.Command{Spec: x.Spec, Args: cloneArgs(x.Args), HasID: x.HasID})
 		c.out.Writer().Status("QUEUED")
 		s.gate.hold(c, from, s.settingsTurn(c, x.Spec))
 	case c.peer.merging.proto != 0:
@@ -161,30 +166,16 @@ func (s *Server) dispatch(c *conn, x *command.Ctx, from output.Mark) {
 	default:
 		s.runUnit(c, x, from)
 	}
+	returned = true
 }
 
-// unknown looks the command up and completes x. It rejects a command that does not exist, or cannot take its call id.
-func (s *Server) unknown(c *conn, x *command.Ctx) bool {
-	spec, err := c.last, error(nil)
-	if !s.table.Repeats(spec, x.Args[0]) { // most connections send the same command many times in a row
-		spec, x.HasID, err = s.table.ResolveWithID(x.Args)
-		if x.HasID && err == nil {
-			x.HasID, err = callid.Accept(spec, x.Args)
+// admits looks the command up, completes x and runs command.Check. If it returns false, it has dealt with the command.
+func (s *Server) admits(c *conn, x *command.Ctx) bool {
+	spec := s.table.Lookup(x.Args[0])
+	if spec == nil || spec.HasSubcommands() {
+		if spec = s.resolve(c, x); spec == nil {
+			return false
 		}
-	}
-	if err != nil && c.login != nil && string(x.Args[0]) == GuardedChange {
-		spec, err = s.specs.guarded, nil
-	}
-	if err != nil {
-		switch {
-		case c.request != nil && len(x.Args[0]) == 0: // rest.End
-			c.flags |= closeAfter
-		case c.request == nil && isHTTP(x.Args[0]):
-			s.dropHTTP(c)
-		default:
-			s.reject(c, nil, err.Error())
-		}
-		return true
 	}
 	if s.env.OutOfMemory && s.memory.indexWork.Reserved > 0 && definesIndexes(spec) {
 		room := s.memory.indexRoom()
@@ -195,15 +186,35 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 	if c.Tx.Open {
 		x.Mode = command.Queueing
 	}
-	return false
+	err := command.CheckClient(x, c.Anonymous || !c.User.Unrestricted() || c.mayRefuse())
+	return err == nil && c.request == nil || !s.refusedOrRouted(c, x, err)
 }
 
-// refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
-func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
-	err := command.Check(x)
-	if err == nil && c.request == nil {
-		return false
+// resolve finds a command that its first argument does not name alone. It rejects one that does not exist, or cannot take its call id,
+// and returns nil.
+func (s *Server) resolve(c *conn, x *command.Ctx) (spec *command.Spec) {
+	var err error
+	spec, x.HasID, err = s.table.ResolveWithID(x.Args)
+	if x.HasID && err == nil {
+		x.HasID, err = callid.Accept(spec, x.Args)
 	}
+	switch {
+	case err == nil:
+		return spec
+	case c.login != nil && string(x.Args[0]) == GuardedChange:
+		return s.specs.guarded
+	case c.request != nil && len(x.Args[0]) == 0: // rest.End
+		c.flags |= closeAfter
+	case c.request == nil && isHTTP(x.Args[0]):
+		s.dropHTTP(c)
+	default:
+		s.reject(c, nil, err.Error())
+	}
+	return nil
+}
+
+// refusedOrRouted takes the result of command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
+func (s *Server) refusedOrRouted(c *conn, x *command.Ctx, err error) bool {
 	if s.env.Loading && (err == errPark || err == errConfirm || err == errStamp || err == errClusterDown) {
 		err = command.ErrLoading // no command resumes during a load, however long that takes
 	}
@@ -250,7 +261,9 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 
 // runUnit runs the command as an execution unit: its writes commit together, or are rolled back together.
 func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
-	s.monitors.script(c, x.Spec, x.Args)
+	if s.monitors.all != nil {
+		s.monitors.script(c, x.Spec, x.Args)
+	}
 	if s.busy.depth > 0 {
 		command.Call(x) // inside the open unit of the script: such commands touch no key
 		return
@@ -268,28 +281,30 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from output.Mark) {
 		s.ks.TrackReads() // its triggers may take long enough to be preempted
 	}
 	db, spec := c.DB, x.Spec
-	s.call(c, x, from)
+	if s.env.MaxUnit != 0 && spec.Flags&(command.Grows|command.Derives) == command.Grows|command.Derives {
+		s.callMeasured(c, x, from)
+	} else {
+		command.Call(x)
+	}
 	if s.ks.Watched {
 		s.callbacks.fire(c, x, db)
 	}
 	if s.ks.UnitBytes() > 0 {
 		s.disk.admit(c, spec, db)
 	}
-	s.prepareRows(spec)
+	if s.store != nil && s.ks.UnitIsBulk() {
+		s.prepareRows(spec)
+	}
 	s.endUnit(c, from)
 	if s.member.store != nil {
 		c.skipConfirmation(spec, from)
 	}
 }
 
-// call runs the handler. command.Check has refused arguments that exceed max-unit-bytes, but commands such
-// as COPY and RESTORE can write more than their arguments. call measures these afterwards and undoes them
+// callMeasured runs the handler. command.Check has refused arguments that exceed max-unit-bytes, but commands such
+// as COPY and RESTORE can write more than their arguments. It measures these afterwards and undoes them
 // if they wrote too much. The reply begins at from.
-func (s *Server) call(c *conn, x *command.Ctx, from output.Mark) {
-	if s.env.MaxUnit == 0 || x.Spec.Flags&(command.Grows|command.Derives) != command.Grows|command.Derives {
-		command.Call(x)
-		return
-	}
+func (s *Server) callMeasured(c *conn, x *command.Ctx, from output.Mark) {
 	save, mark, spec := s.ks.Savepoint(), s.pushes.list.len(), x.Spec
 	command.Call(x)
 	if !s.ks.UnitExceeds(s.env.MaxUnit) {
@@ -347,9 +362,18 @@ func skipCode(text string) int {
 	return 0
 }
 
+// mayRefuse reports whether the connection or the server is in one of the states that Refuses looks at.
+func (c *conn) mayRefuse() bool {
+	s := c.s
+	return c.request != nil || c.Tx.Open || c.Subs != nil || c.Monitoring || s.ks.Linked() || s.disk.err != nil || s.busy.depth > 0
+}
+
 // Refuses returns an error if the state of the connection or of the server forbids the command.
-// command.Check asks this last.
+// command.Check asks this last. A new reason needs its state in mayRefuse.
 func (c *conn) Refuses(x *command.Ctx) error {
+	if !c.mayRefuse() {
+		return nil
+	}
 	s, spec := c.s, x.Spec
 	if c.request != nil {
 		if err := c.refuseInRequest(spec); err != nil {

@@ -33,6 +33,7 @@ type memoryUse struct {
 
 	stuck   bool // the last round of eviction could free nothing
 	heldUp  bool // a preempted unit had keys that the last call of evict needed
+	limited bool // maxmemory was set at the last call of evict
 	policy  engine.EvictPolicy
 	startup int64 // bytes of the heap when the server was made
 

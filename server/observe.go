@@ -10,7 +10,12 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 		s.running.late = true
 		s.delays.SlowCommand()
 	}
-	s.slow.noteCall(x, nanos)
+	if s.slow.isSlow(nanos) && x.Spec.Flags&command.SkipSlowlog == 0 {
+		s.slow.noteDuration(x, nanos, s.running.client)
+	}
+	if c := s.running.client; x.Mode&command.InScript == 0 && c != nil && s.slow.MayBeLarge(x.Args, c.out.Len()) && s.busy.depth == 0 {
+		s.slow.noteSize(x, c)
+	}
 	if s.config.LatencyThreshold > 0 {
 		event := "command"
 		if x.Spec.Flags&command.Fast != 0 {

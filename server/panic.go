@@ -21,13 +21,12 @@ import (
 // crash is the panic of DEBUG PANIC, which must stop the process.
 type crash string
 
-// contain is deferred around each command of a client, and around each unit of the loop itself. It catches
-// a panic, undoes the open unit and replies an error.
+// contain takes what recover returns after a command of a client, or a unit of the loop itself. If that is
+// a panic, it undoes the open unit and replies an error.
 //
 // The command runs in x, and its reply begins at from. db is the database of client c before the
 // command, and units is the number of units that had finished. c and x are nil for a unit of the loop itself.
-func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64) {
-	p := recover()
+func (s *Server) contain(p any, c *conn, x *command.Ctx, db *engine.DB, from output.Mark, units uint64) {
 	if p == nil {
 		return
 	}
@@ -71,7 +70,8 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from output.Mar
 
 // ownUnit runs f as a unit of the loop itself. If f panics, the unit is undone and ownUnit returns false.
 func (s *Server) ownUnit(f func()) (ok bool) {
-	defer s.contain(nil, nil, nil, output.Mark{}, s.running.units)
+	units := s.running.units
+	defer func() { s.contain(recover(), nil, nil, nil, output.Mark{}, units) }()
 	s.ks.Begin(true)
 	f()
 	if s.ks.Watched {

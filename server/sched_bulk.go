@@ -7,9 +7,9 @@ import (
 	"github.com/evald/evald/engine/command"
 )
 
-// prepareRows encodes the rows of a client's unit before it ends, if they are many. It can raise engine.Conflict.
+// prepareRows encodes the many rows of a client's unit before it ends. It can raise engine.Conflict.
 func (s *Server) prepareRows(spec *command.Spec) {
-	if s.store == nil || !s.ks.UnitIsBulk() || s.ending.stopped || s.freezer.active() {
+	if s.ending.stopped || s.freezer.active() {
 		return
 	}
 	if spec == s.specs.exec { // a transaction has no read set

@@ -11,29 +11,28 @@ type slowLog struct {
 	stats.CommandLog
 	config  *config.Table
 	running *running
-	busy    *busy
 	trace   func(SlowRun) // Options.SlowRun
 }
 
-// noteCall logs a command that has just ended, if it was slow or large.
-func (l *slowLog) noteCall(x *command.Ctx, nanos int64) {
-	c := l.running.client
-	if x.Spec.Flags&command.SkipSlowlog == 0 {
-		l.noteDuration(x, nanos, c)
+// isSlow reports whether a call of that duration enters the slow log.
+func (l *slowLog) isSlow(nanos int64) bool {
+	limit := int64(l.config.SlowlogSlowerThan)
+	return nanos >= limit*1000 && limit >= 0
+}
+
+// noteSize logs a command of client c that has just ended, if it was large.
+func (l *slowLog) noteSize(x *command.Ctx, c *conn) {
+	replied := c.out.Since(l.running.replyAt)
+	if x.Mode&command.InMulti != 0 {
+		replied = 0 // it counts for EXEC
 	}
-	if c != nil && x.Mode&command.InScript == 0 && l.busy.depth == 0 {
-		replied := c.out.Since(l.running.replyAt)
-		if x.Mode&command.InMulti != 0 {
-			replied = 0 // it counts for EXEC
-		}
-		l.AddIfLarge(x, replied, c.Addr, c.Name)
-	}
+	l.AddIfLarge(x, replied, c.Addr, c.Name)
 }
 
 // noteDuration logs a call if it was slow. c is its client, or nil.
 func (l *slowLog) noteDuration(x *command.Ctx, nanos int64, c *conn) {
-	switch limit := int64(l.config.SlowlogSlowerThan); {
-	case limit < 0 || nanos < limit*1000:
+	switch {
+	case !l.isSlow(nanos):
 	case c == nil:
 		l.Add(x, nanos/1000, "", "")
 	default:

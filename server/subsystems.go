@@ -19,7 +19,7 @@ import (
 // given to it, so this is their dependency graph. The configuration and the keyspace must exist.
 func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
-	s.slow = slowLog{CommandLog: stats.NewCommandLog(cfg, clk), config: cfg, running: &s.running, busy: &s.busy, trace: s.opts.SlowRun}
+	s.slow = slowLog{CommandLog: stats.NewCommandLog(cfg, clk), config: cfg, running: &s.running, trace: s.opts.SlowRun}
 	s.latency = stats.Latency{Config: cfg, Clock: clk, Collecting: s.delays.collecting, Follows: func() bool { return !s.member.leads }}
 	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits, config: cfg, member: &s.member,
 		latency: &s.latency, store: &s.store}

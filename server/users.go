@@ -69,6 +69,13 @@ func (c *conn) userIn(x *command.Ctx) *acl.User {
 
 // Allowed returns nil, or the NOPERM error for this call.
 func (c *conn) Allowed(x *command.Ctx) error {
+	if x.Owner() == "" && c.User.Unrestricted() && !c.reportsNeeds(x) {
+		return nil
+	}
+	return c.checkRules(x)
+}
+
+func (c *conn) checkRules(x *command.Ctx) error {
 	if c.reportsNeeds(x) {
 		c.needs(acl.RulesFor(x.Spec, x.Args)...)
 	}

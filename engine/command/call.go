@@ -57,8 +57,8 @@ func latencyBucket(nanos int64) int {
 	if nanos < 4 {
 		return 0
 	}
-	e := 63 - bits.LeadingZeros64(uint64(nanos))
-	b := e*4 + int(nanos>>(e-2))&3
+	e := bits.Len64(uint64(nanos)|4) - 1 // the 4 and the 63 change nothing, but spare the compiler's checks
+	b := e*4 + int(nanos>>((e-2)&63))&3
 	return min(b, latencyBuckets-1)
 }
 

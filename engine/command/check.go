@@ -60,21 +60,39 @@ func (env *Env) RefusesWrite(flags Flags) error {
 // through it, also when a transaction queues it. c.Spec must be set. The order is visible to clients.
 // Scripts get error texts of their own, as in Redis.
 func Check(c *Ctx) error {
+	if c.Script == nil {
+		return CheckClient(c, true)
+	}
+	s := c.Spec
+	if !s.takes(len(c.Args)) {
+		return ErrScriptArity
+	}
+	if s.Flags&NoScript != 0 && (!c.Script.AnyCommand || s.Group == GroupScripting) { // a script cannot start another
+		return ErrNotFromScript
+	}
+	if err := c.Client.Allowed(c); err != nil {
+		return scriptDenied(err)
+	}
+	return CheckPermitted(c)
+}
+
+// CheckClient is Check for a call that no script makes. restricted may be false only if the client is authenticated, and
+// neither Client.Allowed nor Client.Refuses would refuse it any call now. They are then not asked.
+func CheckClient(c *Ctx, restricted bool) error {
 	s, env := c.Spec, c.Env
-	if c.Script != nil {
-		return checkScript(c)
+	if !s.takes(len(c.Args)) {
+		return WrongArity(s.full)
 	}
-	if err := CheckArity(s, c.Args); err != nil {
-		return err
-	}
-	if s.Flags&NoAuth == 0 && !c.Client.Authenticated() {
+	if restricted && s.Flags&NoAuth == 0 && !c.Client.Authenticated() {
 		return ErrNoAuth
 	}
 	if s.Flags&NoMulti != 0 && c.Mode&Queueing != 0 {
 		return ErrNoMulti
 	}
-	if err := c.Client.Allowed(c); err != nil {
-		return err
+	if restricted {
+		if err := c.Client.Allowed(c); err != nil {
+			return err
+		}
 	}
 	if env.Redirect != nil {
 		if err := env.Redirect(c); err != nil {
@@ -101,22 +119,10 @@ func Check(c *Ctx) error {
 	if env.MaxUnit > 0 && s.Flags&Grows == Grows && sizeOf(c.Args[1:]) > env.MaxUnit {
 		return ErrUnitTooLarge // it would write at least as much
 	}
-	return c.Client.Refuses(c)
-}
-
-// checkScript is the list for redis.call.
-func checkScript(c *Ctx) error {
-	s, script := c.Spec, c.Script
-	if CheckArity(s, c.Args) != nil {
-		return ErrScriptArity
+	if restricted {
+		return c.Client.Refuses(c)
 	}
-	if s.Flags&NoScript != 0 && (!script.AnyCommand || s.Group == GroupScripting) { // a script cannot start another
-		return ErrNotFromScript
-	}
-	if err := c.Client.Allowed(c); err != nil {
-		return scriptDenied(err)
-	}
-	return CheckPermitted(c)
+	return nil
 }
 
 // CheckPermitted is the rest of Check for a script's call that the client's user may make.
@@ -193,11 +199,14 @@ func (env *Env) Refuses(flags Flags) error {
 
 // CheckArity returns the error of a call with too few or too many arguments.
 func CheckArity(s *Spec, args [][]byte) error {
-	if s.Arity > 0 && len(args) != s.Arity || len(args) < -s.Arity {
+	if !s.takes(len(args)) {
 		return WrongArity(s.full)
 	}
 	return nil
 }
+
+// takes reports whether a call may have n arguments, the name included.
+func (s *Spec) takes(n int) bool { return n == s.Arity || s.Arity <= 0 && n >= -s.Arity }
 
 // scriptDenied turns a NOPERM error into the one that scripts get.
 func scriptDenied(err error) error {

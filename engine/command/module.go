@@ -91,7 +91,7 @@ func (t *Table) ReplyModules(r Reply) {
 
 // CanRegister reports whether a function library's command may have the name.
 func (t *Table) CanRegister(name string) bool {
-	s := t.byName[name]
+	s := t.byName.get(name)
 	return t.IsFree(name) || s != nil && s.bundled && s.Name == name
 }
 

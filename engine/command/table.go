@@ -10,18 +10,17 @@ import (
 // Table finds commands by name. It is built once, from the families. After that only Register and
 // Unregister change it.
 type Table struct {
-	byName map[string]*Spec
+	byName names
 	hidden map[string]*Spec // what Rename has taken the name from, by this name
 	specs  []*Spec          // by id
 	free   []int            // ids of commands that were unregistered
-	epoch  uint64           // counts Register and Unregister
 
 	modules []Module
 }
 
 // NewTable builds a table from the families. It panics if a declaration cannot be right.
 func NewTable(families ...[]Spec) *Table {
-	t := &Table{byName: map[string]*Spec{}, hidden: map[string]*Spec{}}
+	t := &Table{byName: names{chains: make([]*named, 1)}, hidden: map[string]*Spec{}}
 	for _, f := range families {
 		for i := range f {
 			t.add(&f[i], nil)
@@ -56,10 +55,10 @@ func (t *Table) add(s, parent *Spec) {
 		t.specs = append(t.specs, s)
 	}
 	if parent == nil {
-		if t.byName[s.Name] != nil {
+		if t.byName.get(s.Name) != nil {
 			panic("command: " + s.Name + " is declared twice")
 		}
-		t.byName[s.Name] = s
+		t.byName.add(s.Name, s)
 	}
 	if len(s.Sub) > 0 {
 		s.sub = make(map[string]*Spec, len(s.Sub))
@@ -76,7 +75,7 @@ func (t *Table) add(s, parent *Spec) {
 // Register adds a command of a function library. CanRegister must allow its name. Its id may be that of an
 // unregistered command.
 func (t *Table) Register(s *Spec) {
-	s.hides = t.byName[s.Name]
+	s.hides = t.byName.get(s.Name)
 	if s.hides != nil {
 		t.remove(s.hides)
 	}
@@ -84,12 +83,11 @@ func (t *Table) Register(s *Spec) {
 		s.Sub[i].hides = s.hides
 	}
 	t.add(s, nil)
-	t.epoch++
 }
 
 // Unregister removes a command that Register added. A bundled command that it has hidden returns, with a new id.
 func (t *Table) Unregister(name string) {
-	s := t.byName[name]
+	s := t.byName.get(name)
 	if s == nil {
 		panic("command: unregister of " + name)
 	}
@@ -97,11 +95,10 @@ func (t *Table) Unregister(name string) {
 	if s.hides != nil {
 		t.add(s.hides, nil)
 	}
-	t.epoch++
 }
 
 func (t *Table) remove(s *Spec) {
-	delete(t.byName, s.full)
+	t.byName.remove(s.full)
 	t.specs[s.id], t.free = nil, append(t.free, s.id)
 	for i := range s.Sub {
 		t.remove(&s.Sub[i])
@@ -115,46 +112,33 @@ func (t *Table) Has(s *Spec) bool { return s.id < len(t.specs) && t.specs[s.id] 
 // statistics go on with the old name.
 func (t *Table) Rename(name, to string) error {
 	name, to = strings.ToLower(name), strings.ToLower(to)
-	s := t.byName[name]
+	s := t.byName.get(name)
 	switch {
 	case s == nil:
 		return fmt.Errorf("there is no command %q", name)
-	case t.byName[to] != nil:
+	case t.byName.get(to) != nil:
 		return fmt.Errorf("there is a command %q already", to)
 	case len(to) > maxName:
 		return fmt.Errorf("the name %q is longer than %d bytes", to, maxName)
 	}
-	delete(t.byName, name)
+	t.byName.remove(name)
 	t.hidden[name] = s
 	if to != "" {
-		t.byName[to] = s
+		t.byName.add(to, s)
 	}
 	return nil
 }
 
 // IsFree reports whether a new command may have the name.
-func (t *Table) IsFree(name string) bool { return t.byName[name] == nil && t.hidden[name] == nil }
-
-// Epoch returns a number that changes whenever a command is added or removed. Results of earlier lookups
-// are then out of date.
-func (t *Table) Epoch() uint64 { return t.epoch }
+func (t *Table) IsFree(name string) bool { return t.byName.get(name) == nil && t.hidden[name] == nil }
 
 const maxName = 64
 
 // Lookup finds a command by its name in any case, or nil. It does not allocate.
-func (t *Table) Lookup(name []byte) *Spec {
-	var buf [maxName]byte
-	if len(name) > maxName {
-		return nil
-	}
-	for i, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		buf[i] = c
-	}
-	return t.byName[string(buf[:len(name)])]
-}
+func (t *Table) Lookup(name []byte) *Spec { return t.byName.find(name) }
+
+// HasSubcommands reports whether the second argument of a call selects the command, so that Lookup alone does not resolve the call.
+func (s *Spec) HasSubcommands() bool { return s.sub != nil }
 
 // Resolve finds the command of a whole call. If the command is a container, it returns the subcommand. err
 // is the reply for an unknown command or subcommand.
@@ -197,11 +181,6 @@ func (s *Spec) resolve(args [][]byte) (*Spec, error) {
 	return nil, UnknownSubcommand(s, args)
 }
 
-// Repeats reports whether Resolve would return last, which may be nil, for a call that begins with name. It can fail to notice.
-func (t *Table) Repeats(last *Spec, name []byte) bool {
-	return last != nil && EqualFold(name, last.Name) && last.parent == nil && last.sub == nil && len(t.hidden) == 0 && t.Has(last)
-}
-
 // Lookup finds a subcommand by its name in any case, or nil.
 func (s *Spec) Lookup(name []byte) *Spec {
 	var buf [maxName]byte
@@ -229,7 +208,7 @@ func (t *Table) All() []*Spec {
 func (t *Table) Size() int { return len(t.specs) }
 
 // Len returns the number of commands, subcommands not counted.
-func (t *Table) Len() int { return len(t.byName) }
+func (t *Table) Len() int { return t.byName.count }
 
 // UnknownCommand is the error for an unknown command. It quotes the beginning of the arguments.
 func UnknownCommand(args [][]byte) Error {

@@ -27,7 +27,8 @@ func New(simulated bool) func() int64 {
 	if simulated || !hasCycles() {
 		return clock
 	}
-	return (&stopwatch{clock: clock, cycles: cycles}).now
+	s := &stopwatch{clock: clock, cycles: cycles}
+	return func() int64 { return s.now(cycles()) }
 }
 
 type stopwatch struct {
@@ -57,11 +58,10 @@ func (l *line) at(cycles int64) int64 {
 	return l.offset.Load() + int64(float64(cycles-l.origin)*l.rate)
 }
 
-func (s *stopwatch) now() int64 {
-	if l := s.line.Load(); l != nil {
-		if cycles := s.cycles(); uint64(cycles-l.checked.Load()) < uint64(l.span) {
-			return l.at(cycles)
-		}
+// now returns the time, given the counter that the caller has just read.
+func (s *stopwatch) now(cycles int64) int64 {
+	if l := s.line.Load(); l != nil && uint64(cycles-l.checked.Load()) < uint64(l.span) {
+		return l.at(cycles)
 	}
 	return s.check()
 }

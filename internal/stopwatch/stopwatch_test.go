@@ -50,7 +50,7 @@ func TestFollowsTheClock(t *testing.T) {
 			if name != "steady" && i >= calls {
 				tolerance = trusted
 			}
-			now := s.now()
+			now := s.now(s.cycles())
 			if now < last || now < before-tolerance || now > m.nanos+tolerance {
 				t.Fatalf("%s, call %d: time = %d after %d, want about %d", name, i, now, last, before)
 			}

@@ -34,12 +34,17 @@ type Refusal struct {
 }
 
 // Check returns nil if the user may run the call. It runs for every command, and nothing else decides this.
-// Most users may do everything. Check asks that first, in a function that the compiler can inline.
 func (u *User) Check(spec *command.Spec, args [][]byte) (refusal *Refusal) {
-	if root := u.selectors[0]; root.all && root.allKeys && root.allChannels {
+	if u.Unrestricted() {
 		return
 	}
 	return u.check(spec, args)
+}
+
+// Unrestricted reports whether Check allows every call, whatever its command and arguments.
+func (u *User) Unrestricted() bool {
+	root := u.selectors[0]
+	return root.all && root.allKeys && root.allChannels
 }
 
 // check asks every selector. If all refuse, it returns the refusal of the selector that came furthest in

@@ -21,22 +21,34 @@ func NewCommandLog(config *config.Table, clk *clock.Clock) CommandLog {
 	return CommandLog{log(&config.SlowlogMaxLen), log(&config.LargeRequests.MaxLen), log(&config.LargeReplies.MaxLen)}
 }
 
+// MayBeLarge reports whether AddIfLarge can record a call whose reply has at most replyBytes.
+func (l *CommandLog) MayBeLarge(args [][]byte, replyBytes int) bool {
+	c := l.Config // as an unsigned number, a negative threshold is never reached
+	return uint(replyBytes) >= uint(c.LargeReplies.Bytes) || uint(sizeBound(args)) >= uint(c.LargeRequests.Bytes)
+}
+
+// sizeBound returns no less than the size of a request. Most calls need no exact count.
+func sizeBound(args [][]byte) int {
+	const maxFraming = 32 // of one argument
+	size := maxFraming * len(args)
+	for i := range args {
+		size += len(args[i])
+	}
+	return size
+}
+
 // AddIfLarge records a call whose request or reply reaches its threshold.
 func (l *CommandLog) AddIfLarge(x *command.Ctx, replyBytes int, addr, name string) {
 	if limit := l.Config.LargeReplies.Bytes; replyBytes >= limit && limit >= 0 && replyBytes > 0 {
 		l.Replies.Add(x, int64(replyBytes), addr, name)
 	}
-	const maxFraming = 32 // of one argument: most calls need no exact count
-	size, limit := 0, l.Config.LargeRequests.Bytes
-	for _, a := range x.Args {
-		size += len(a)
-	}
-	if size+maxFraming*len(x.Args) < limit || limit < 0 {
+	limit := l.Config.LargeRequests.Bytes
+	if sizeBound(x.Args) < limit || limit < 0 {
 		return
 	}
-	size += len("*\r\n") + len(strconv.Itoa(len(x.Args)))
+	size := len("*\r\n") + len(strconv.Itoa(len(x.Args)))
 	for _, a := range x.Args {
-		size += len("$\r\n\r\n") + len(strconv.Itoa(len(a)))
+		size += len("$\r\n\r\n") + len(strconv.Itoa(len(a))) + len(a)
 	}
 	if size >= limit {
 		l.Requests.Add(x, int64(size), addr, name)

@@ -139,11 +139,10 @@ func (k *HotKeys) start(x *command.Ctx) error {
 }
 
 // Running reports whether a session is active. It ends one whose time is over.
-func (k *HotKeys) Running() bool {
+func (k *HotKeys) Running() bool { return k.session != nil && k.stillActive() }
+
+func (k *HotKeys) stillActive() bool {
 	h := k.session
-	if h == nil {
-		return false
-	}
 	if h.active && h.until != 0 && k.Clock.Uptime >= h.until {
 		h.end(h.began + h.length)
 	}
