@@ -6,6 +6,7 @@ package engine
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"github.com/evald/evald/internal/journal"
 )
@@ -20,10 +21,6 @@ const (
 type writtenWord struct {
 	at, size int
 	old      uint64
-}
-
-func (w writtenWord) appendTo(dst []byte) []byte {
-	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, uint64(w.at)|uint64(w.size)<<32), w.old)
 }
 
 // restore puts the previous bytes into b, which begins at that offset of the buffer.
@@ -52,6 +49,18 @@ func (l wordList) len() int { return len(l) / wordBytes }
 func (l wordList) at(i int) writtenWord {
 	b := l[i*wordBytes:][:wordBytes]
 	return writtenWord{int(binary.LittleEndian.Uint32(b)), int(binary.LittleEndian.Uint32(b[4:])), binary.LittleEndian.Uint64(b[8:])}
+}
+
+func (l wordList) set(i int, w writtenWord) {
+	b := (*[wordBytes]byte)(l[i*wordBytes:])
+	binary.LittleEndian.PutUint64(b[:], uint64(w.at)|uint64(w.size)<<32)
+	binary.LittleEndian.PutUint64(b[8:], w.old)
+}
+
+// scratchWords returns a list of n words with any contents.
+func (ks *Keyspace) scratchWords(n int) wordList {
+	ks.scratch = slices.Grow(ks.scratch[:0], n*wordBytes)
+	return ks.scratch[:n*wordBytes]
 }
 
 // undo restores the bytes in b, which begins at that offset of the buffer.
@@ -87,20 +96,21 @@ func (m *ModuleValue) Writes() (allowed, journaled bool) {
 // twice does no harm.
 func (m *ModuleValue) Record(id uint32, writes []journal.Word) int {
 	ks, b := m.v.db.ks, m.Buffer(id)
-	words, from, to := wordList(ks.scratch[:0]), len(b), 0
+	words, n, from, to := ks.scratchWords(len(writes)), 0, len(b), 0
 	for _, w := range writes {
 		if at, size, ok := w.In(b); ok {
-			words, from, to = writtenWord{at, size, w.Old}.appendTo(words), min(from, at), max(to, at+size)
+			words.set(n, writtenWord{at, size, w.Old})
+			n, from, to = n+1, min(from, at), max(to, at+size)
 		}
 	}
-	if ks.scratch = words; len(words) == 0 {
+	if words = words[:n*wordBytes]; n == 0 {
 		return 0
 	}
 	m.o.revision = 0
 	switch {
 	case m.isEdited(id, from, to):
-	case words.len() < denseWords || to-from > len(words):
-		if m.touchWords(id, b, words); words.len() == 1 { // such as a counter in a loop
+	case n < denseWords || to-from > len(words):
+		if m.touchWords(id, b, words); n == 1 { // such as a counter in a loop
 			m.setEdited(id, from, to)
 		}
 	default:
@@ -109,7 +119,7 @@ func (m *ModuleValue) Record(id uint32, writes []journal.Word) int {
 			words.undo(ks.undo[saved:], int(m.edited.from))
 		}
 	}
-	return words.len()
+	return n
 }
 
 func (m *ModuleValue) touchWords(id uint32, b []byte, words wordList) {
@@ -122,12 +132,11 @@ func (m *ModuleValue) SetBits(id uint32, positions []uint64) {
 	m.touchKey()
 	b := m.Buffer(id)
 	if _, journaled := m.Writes(); journaled {
-		ks := m.v.db.ks
-		ks.scratch = ks.scratch[:0]
-		for _, p := range positions {
-			ks.scratch = writtenWord{int(p / 8), 1, uint64(b[p/8])}.appendTo(ks.scratch)
+		words := m.v.db.ks.scratchWords(len(positions))
+		for i, p := range positions {
+			words.set(i, writtenWord{int(p / 8), 1, uint64(b[p/8])})
 		}
-		m.touchWords(id, b, ks.scratch)
+		m.touchWords(id, b, words)
 	}
 	for _, p := range positions {
 		b[p/8] |= 1 << (p % 8)

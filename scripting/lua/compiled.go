@@ -15,46 +15,103 @@ func (t *Thread) machine(depth int) *jit.Machine {
 	return &jit.Machine{Stack: mirrors(t.stack[ci.base:t.soft]), Closure: (*jit.Closure)(unsafe.Pointer(ci.cl))}
 }
 
+// A machineRun is the state of runCompiled.
+type machineRun struct {
+	program *jit.Program
+	spot    *hotSpot
+	closure *jit.Closure
+	root    int    // the depth of the entered function
+	base    int    // its register 0
+	caller  uint64 // see jit.Program.Prepare
+}
+
 // runCompiled runs the current function from a hot spot for as long as it can, and reports whether it has returned. Otherwise it may stop
 // inside a function that it has called.
 func (t *Thread) runCompiled(program *jit.Program, h *hotSpot) (returned bool) {
-	s, root := t.s, t.depth
-	base, f := t.ci[root].base, (*jit.Closure)(unsafe.Pointer(t.ci[root].cl))
-	t.spreadTo(base + program.Slots)
+	ci := &t.ci[t.depth]
+	r := machineRun{program: program, spot: h, closure: (*jit.Closure)(unsafe.Pointer(ci.cl)), root: t.depth, base: ci.base}
+	t.spreadTo(r.base + program.Slots)
 	var next jit.Position // where entry is; zero while the call stack says so
 	for entry := h.entry; entry.Valid() && h.credit >= 0; {
-		stack, steps := register(unsafe.Pointer(unsafe.SliceData(t.stack)), base), s.steps
-		program.Prepare(f, t.soft-base, len(t.ci)-1-root, uint64(s.stamp), uint64(s.stampMask))
-		e := program.Run(entry, (*jit.Value)(unsafe.Pointer(stack)), &s.steps)
-		if e == nil {
-			break
-		}
-		if !s.compiler.eager {
-			h.credit = min(h.credit+max(e.Work-int(entry.Done), stepWork*int(steps-s.steps))-quickCost, maxCredit)
-		}
-		next, entry = e.Position, jit.Entry{}
+		t.prepare(&r)
+		e, state := t.spin(&r, entry)
 		switch {
+		case e == nil:
+			entry = 0
+			continue
 		case e.Kind == jit.Returns:
-			t.returnFromRoot(base+e.Slot, e.Count)
+			t.returnFromRoot(r.base+e.Slot, e.Count)
 			return true
-		case e.Kind == jit.Finished:
-		case e.Hot() && t.extend(program, e):
+		case e.Kind == jit.Finished, state == refused:
+			t.restoreCalls(r.root, e.Position)
 			return false
-		case e.Kind >= jit.Reads && e.Kind <= jit.Writes && s.mendView(register(unsafe.Pointer(stack), e.Slot).userdata(), e.Kind):
-			entry = e.Retry
+		case state == hot && t.extend(program, e):
+			return false
+		case state == called:
+			if next = (jit.Position{Frame: e.Frame, PC: e.PC + 1}); e.Wanted < 0 {
+				next.Top = t.top - r.base
+			}
 		default:
-			if next = t.stepOver(h, e, base); next.Frame == nil {
+			h.credit -= exitCost - quickCost
+			if next = t.stepOver(e); next.Frame == nil {
 				return false
 			}
+			t.depth = r.root
+		}
+		entry = 0
+		if t.ci[r.root].cl.p.class&t.s.compiles != 0 { // the setting may change during a suspension
 			if entry = e.Continued(next.PC, next.Top); !entry.Valid() {
 				entry = t.continueAt(program, e, next)
 			}
 		}
 	}
 	if next.Frame != nil {
-		t.restoreCalls(root, next)
+		t.restoreCalls(r.root, next)
 	}
 	return false
+}
+
+func (t *Thread) prepare(r *machineRun) {
+	r.caller = r.program.Prepare(r.closure, t.soft-r.base, len(t.ci)-1-r.root)
+}
+
+// How far spin has got with an exit.
+type exitState uint8
+
+const (
+	untouched exitState = iota
+	hot                 // untouched, and it is time to extend it
+	refused             // its view is open now, but machine code cannot run
+	called              // its call has been carried out
+)
+
+// spin runs machine code, and handles the exits that need no call frames. It returns the last exit, or nil if no code has run.
+func (t *Thread) spin(r *machineRun, entry jit.Entry) (last *jit.Exit, state exitState) {
+	for {
+		stack := register(unsafe.Pointer(unsafe.SliceData(t.stack)), r.base)
+		e, steps := r.program.Run(entry, (*jit.Value)(unsafe.Pointer(stack)), &t.s.steps)
+		if e == nil {
+			return last, state
+		}
+		r.spot.credit += max(e.Work, stepWork*steps) - quickCost
+		switch {
+		case e.Hot():
+			return e, hot
+		case e.Kind == jit.Calls:
+			if !t.callQuickly(e, r.base+e.Slot) {
+				return e, untouched
+			}
+			t.depth = r.root
+			if !e.Next.Valid() || e.Wanted < 0 && t.top-r.base != e.NextTop || r.spot.credit < 0 || !r.program.Prepared(r.caller) {
+				return e, called
+			}
+			last, state, entry = e, called, e.Next
+		case e.Retry.Valid() && t.s.mendView(t.stack[r.base+e.Slot].userdata(), e.Kind):
+			last, state, entry = e, refused, e.Retry
+		default:
+			return e, untouched
+		}
+	}
 }
 
 // spreadTo lets calls use the registers below end, if that needs no memory. Machine code cannot do that by itself.
@@ -124,31 +181,6 @@ func (t *Thread) restoreCalls(root int, at jit.Position) {
 	}
 }
 
-// stepOver does what machine code has left to Go, and returns where that can continue. If the position has no frame, the interpreter
-// must continue, and the call stack is complete. base is that of the entered function.
-func (t *Thread) stepOver(h *hotSpot, e *jit.Exit, base int) (next jit.Position) {
-	s, root := t.s, t.depth
-	h.blame(e)
-	next = jit.Position{Frame: e.Frame, PC: e.PC + 1}
-	if e.Kind == jit.Calls && t.callQuickly(e, base+e.Slot) {
-		if e.Wanted < 0 {
-			next.Top = t.top - base
-		}
-	} else {
-		if !s.compiler.eager {
-			h.credit -= exitCost - quickCost
-		}
-		if next = t.stepSlowly(e); next.Frame == nil {
-			return next
-		}
-	}
-	if t.depth = root; t.ci[root].cl.p.class&s.compiles == 0 { // the setting has changed during a suspension
-		t.restoreCalls(root, next)
-		return jit.Position{}
-	}
-	return next
-}
-
 // callQuickly carries out the call of an exit without any frames, if the function at fn is a native and the call needs no room or slice.
 func (t *Thread) callQuickly(e *jit.Exit, fn int) bool {
 	s, f, top := t.s, register(unsafe.Pointer(unsafe.SliceData(t.stack)), fn), fn+1+e.Count
@@ -161,14 +193,15 @@ func (t *Thread) callQuickly(e *jit.Exit, fn int) bool {
 	if f.native().intrinsic != jit.NoIntrinsic && e.Wanted <= 1 && s.intrinsic(f, e.Count, e.Wanted) {
 		t.top = fn + 1
 	} else {
-		t.callFrameless(t.stack[fn].native(), fn, top, e.Wanted)
+		t.callFrameless(f.native(), fn, top, e.Wanted)
 	}
 	t.call.exit = nil
 	return true
 }
 
-// stepSlowly is stepOver with a complete call stack.
-func (t *Thread) stepSlowly(e *jit.Exit) (next jit.Position) {
+// stepOver completes the call stack, does what machine code has left to Go, and returns where that can continue. If the position has no
+// frame, the interpreter must continue.
+func (t *Thread) stepOver(e *jit.Exit) (next jit.Position) {
 	base := t.ci[t.depth].base
 	t.restoreCalls(t.depth, e.Position)
 	if e.Kind == jit.SliceEnds {

@@ -46,7 +46,7 @@ func newCompiler(s *State) *compiler {
 		ConstantUpvalue: func(f *jit.Closure, n int) (jit.Value, bool) {
 			return folded((*closure)(unsafe.Pointer(f)).constantUpvalue(n))
 		},
-		Strings: (*jit.Table)(unsafe.Pointer(s.stringIndex)), Journal: &s.journal,
+		Strings: (*jit.Table)(unsafe.Pointer(s.stringIndex)), Journal: &s.journal, Stamps: (*[2]uint64)(unsafe.Pointer(&s.stamp)),
 		Open:     func(u *jit.Userdata) { s.openView((*userdata)(unsafe.Pointer(u))) },
 		TypeName: func(v jit.Value) jit.Value { return s.typeNames[Value{v.P, v.N}.Kind()].mirror() },
 		Index:    s.events[eventIndex].value().mirror(), NoNode: unsafe.Pointer(&noNode),

@@ -196,7 +196,9 @@ func newLoopHost(mode Compile, eager bool) *loopHost {
 			return 0
 		}},
 		{"callback", func(c *Call) int { return c.CallCallback(c.Arg(1), c.Arg(2)) }},
-		{"where", func(c *Call) int { return c.Return1(Int(int(crc32.ChecksumIEEE([]byte(c.Where(1) + c.Where(2) + c.Where(3)))))) }},
+		{"where", func(c *Call) int {
+			return c.Return1(Int(int(crc32.ChecksumIEEE([]byte(c.Where(1) + c.Where(2) + c.Where(3))))))
+		}},
 		{"freeze", func(c *Call) int { h.Protect(c.CheckTable(1)); return c.Return1(c.Arg(1)) }},
 		{"check", func(c *Call) int {
 			if !c.Arg(1).Truthy() {
@@ -204,7 +206,9 @@ func newLoopHost(mode Compile, eager bool) *loopHost {
 			}
 			return c.Return1(c.Arg(1))
 		}},
-		{"hash32", func(c *Call) int { return c.Return1(Int(int(murmur.Sum32(text(c), uint32(between(c, 2, 0, 1<<32-1)))))) }},
+		{"hash32", func(c *Call) int {
+			return c.Return1(Int(int(murmur.Sum32(text(c), uint32(between(c, 2, 0, 1<<32-1))))))
+		}},
 		{"hash64", func(c *Call) int {
 			n := murmur.Sum64A(text(c), between(c, 2, 0, 1<<32-1)<<32|between(c, 3, 0, 1<<32-1))
 			return c.Return2(Int(int(n>>32)), Int(int(uint32(n))))

@@ -46,7 +46,7 @@ func TestOmittedChecks(t *testing.T) {
 	dir, _ := filepath.Abs("../internal/jit")
 	tmp := t.TempDir()
 	source := strings.NewReplacer(") jump(", ") realJump(",
-		`import "encoding/binary"`, `import ("encoding/binary"; "os"; "path"; "runtime"; "strconv")`).
+		`"encoding/binary"`, `"encoding/binary"; "os"; "path"; "runtime"; "strconv"`).
 		Replace(must(os.ReadFile(dir + "/assembler.go")))
 	overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{dir + "/assembler.go": tmp + "/assembler.go"}})
 	must(nil, os.WriteFile(tmp+"/assembler.go", []byte(source+omitSource), 0o600))
@@ -60,7 +60,7 @@ func TestOmittedChecks(t *testing.T) {
 	}
 	must(run("", "0"))
 	files, _ := filepath.Glob(dir + "/*.go")
-	check, method := regexp.MustCompile(`t\.(guard\w*|delegate)\(|append\(e.jumps`), regexp.MustCompile(`^func \(.*?\) (\w+)`)
+	check, method := regexp.MustCompile(`t\.(guard\w*|delegate|retry)\(|append\(e\w*.jumps`), regexp.MustCompile(`^func \(.*?\) (\w+)`)
 	sites, chosen := 0, false
 	for _, file := range files {
 		for i, line := range strings.Split(must(os.ReadFile(file)), "\n") {

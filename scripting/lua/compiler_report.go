@@ -46,11 +46,15 @@ func (s *State) describeLoop(p *Proto, pc, header int) Verdict {
 	}
 	l := p.loops.find(header)
 	d.Compiled = p.decoded != nil && p.decoded.Compiled(pc) && (l == nil || !l.abandoned)
+	var blamed *jit.Exit
+	if l != nil && p.loops.program != nil {
+		blamed = p.loops.program.Blamed(func(e *jit.Exit) bool { return within(e, header, pc) })
+	}
 	switch {
 	case l != nil && p.loops.program != nil && p.loops.program.Stopped != "":
 		d.Reason = p.loops.program.Stopped
-	case l != nil && l.blamed != nil && l.blamed.Reason != "" && (!d.Compiled || l.votes > hotLoop && within(l.blamed, header, pc)):
-		d.blame(p, l.blamed)
+	case blamed != nil && (!d.Compiled || blamed.Hits > hotLoop):
+		d.blame(p, blamed)
 	case d.Compiled:
 	case l == nil || !l.entry.Valid() && !l.abandoned:
 		d.Reason = NotHot
@@ -113,10 +117,12 @@ func (s *State) Callback(code *Proto, f Value) (d Verdict) {
 		d.Reason = OnlyHooked
 	case c.program.Stopped != "":
 		d.Reason = c.program.Stopped
-	case c.blamed != nil && c.blamed.Reason != "":
-		d.blame(code, c.blamed)
-	case !d.Compiled:
-		d.Reason = "it is too short to gain"
+	default:
+		if e := c.program.Blamed(func(*jit.Exit) bool { return true }); e != nil {
+			d.blame(code, e)
+		} else if !d.Compiled {
+			d.Reason = "it is too short to gain"
+		}
 	}
 	return d
 }

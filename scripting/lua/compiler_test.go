@@ -92,6 +92,9 @@ func TestCompilerLayouts(t *testing.T) {
 			}
 		}
 	}
+	if s := new(State); unsafe.Add(unsafe.Pointer(&s.stamp), 8) != unsafe.Pointer(&s.stampMask) {
+		t.Error("stampMask does not follow stamp")
+	}
 	if unsafe.Sizeof(jit.Parts{}) != unsafe.Sizeof(Parts{}) || unsafe.Offsetof(Parts{}.Buffers) != 0 {
 		t.Error("jit.Parts does not match Parts")
 	}

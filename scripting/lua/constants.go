@@ -34,29 +34,31 @@ func (s *State) beforeOverride(t *Table, name string) {
 // constantUpvalue returns an upvalue whose scope has ended, and to which no function assigns.
 func (f *closure) constantUpvalue(n int) (Value, bool) {
 	u := f.upvalue(n)
-	return *u.v, u.v == &u.closed && !f.p.mayAssign(n)
+	return *u.v, u.v == &u.closed && f.p.unassigned()>>n&1 != 0
 }
 
-// mayAssign reports whether any function may assign to the variable that is upvalue n of p. It takes all variables that lie in the same
-// register for one.
-func (p *Proto) mayAssign(n int) bool {
-	var variable instruction
+// unassigned returns a bit for each upvalue of p to whose variable no function assigns. It takes all variables that lie in the same register
+// for one.
+func (p *Proto) unassigned() uint64 {
+	if p.numUpvalues == 0 || p.constantsKnown {
+		return p.constants
+	}
+	var assigned [256]bool
 	for inner, captures := range p.parent.closures {
-		if inner == p {
-			variable = captures[n]
+		for i, c := range captures {
+			assigned[c.b()] = assigned[c.b()] || c.op() == opMove && inner.assigns>>i&1 != 0
 		}
 	}
-	if variable.op() == opGetUpval {
-		return p.parent.mayAssign(variable.b())
-	}
+	outer := p.parent.unassigned()
 	for inner, captures := range p.parent.closures {
-		for i, capture := range captures {
-			if capture.op() == opMove && capture.b() == variable.b() && inner.assigns>>i&1 != 0 {
-				return true
+		inner.constantsKnown = true
+		for i, c := range captures {
+			if c.op() == opMove && !assigned[c.b()] || c.op() == opGetUpval && outer>>c.b()&1 != 0 {
+				inner.constants |= 1 << i
 			}
 		}
 	}
-	return false
+	return p.constants
 }
 
 // closures iterates over the functions in p, with the pseudo-instructions that name their upvalues.

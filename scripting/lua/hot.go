@@ -30,28 +30,15 @@ type hotSpot struct {
 	entry     jit.Entry
 	credit    int
 	abandoned bool
-
-	// The most frequent exit, by majority vote.
-	blamed *jit.Exit
-	votes  int
-}
-
-func (h *hotSpot) blame(e *jit.Exit) {
-	switch {
-	case e.Reason == "":
-	case e == h.blamed:
-		h.votes++
-	case h.votes > 0:
-		h.votes--
-	default:
-		h.blamed = e
-	}
 }
 
 // pays reports whether the next run may be compiled too.
 func (h *hotSpot) pays(c *compiler) bool {
+	if c.eager {
+		h.credit = maxCredit
+	}
 	if h.entry.Valid() && h.credit >= 0 {
-		h.abandoned = h.abandoned && h.credit <= firstCredit
+		h.credit, h.abandoned = min(h.credit, maxCredit), h.abandoned && h.credit <= firstCredit
 		return true
 	}
 	if !h.abandoned {

@@ -26,18 +26,20 @@ type Proto struct {
 	upvals []string
 	sites  []any // caches of the call instructions, see Call.SiteCache
 
-	numUpvalues uint8
-	numParams   uint8
-	maxStack    uint8
-	vararg      uint8 // of vararg...
-	leaf        bool  // it has no call instruction
-	parent      *Proto
-	loaded      *loadedCode // nil unless a script has compiled it
-	main        *closure    // of a main function, see mainClosure
+	numUpvalues    uint8
+	numParams      uint8
+	maxStack       uint8
+	vararg         uint8 // of vararg...
+	leaf           bool  // it has no call instruction
+	constantsKnown bool
+	parent         *Proto
+	loaded         *loadedCode // nil unless a script has compiled it
+	main           *closure    // of a main function, see mainClosure
 
 	// These have a bit for each upvalue.
 	assigns   uint64 // the function, or one inside it, assigns to it
 	variables uint64 // any function does, see AdoptVariables
+	constants uint64 // no function does, see unassigned
 
 	class     Compile       // the mode that compiles it
 	loops     *loops        // nil before a watched loop runs

@@ -2,7 +2,10 @@ package jit
 
 // An encoder for the amd64 instructions that the compiler uses: the base set, SSE2, and ROUNDSD of SSE4.1.
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"unsafe"
+)
 
 // A place is a machine register or, from firstHome on, a word of the data block.
 type place uint16
@@ -219,4 +222,8 @@ func link(code []byte, jumpEnd, target int) {
 	binary.LittleEndian.PutUint32(code[jumpEnd-4:], uint32(target-jumpEnd))
 }
 
-func (a *assembler) ret() { a.code = append(a.code, 0xc3) }
+// returnAddress returns with an object's address in AX.
+func (a *assembler) returnAddress(object unsafe.Pointer) {
+	const movToAX, ret = "\x48\xb8", 0xc3
+	a.code = append(binary.LittleEndian.AppendUint64(append(a.code, movToAX...), uint64(uintptr(object))), ret)
+}

@@ -32,7 +32,8 @@
 //  4. It moves pointers without Go's write barriers, so it runs only while the collector is not marking. Marking cannot begin meanwhile:
 //     that stops the world, and Go cannot stop a goroutine in generated code. Every entry checks that. At an exit all values are on
 //     the Lua stack, and only the retry of an access to a view takes any from elsewhere.
-//  5. A script's constants stay in a data block that is not executable. The code contains only register offsets and 5-bit shift counts.
+//  5. A script's constants stay in a data block that is not executable. The code contains only register offsets, 5-bit shift counts
+//     and the addresses of its exits.
 //  6. Code is never writable and executable at once. A failure to compile or to map memory leaves the work to the interpreter.
 //  7. It leaves a run's first write to an older table or upvalue to the VM's write barrier.
 //  8. It changes a stored value only through a view that allows it, and adds the previous bytes to the journal if the view asks for that.

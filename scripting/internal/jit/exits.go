@@ -15,21 +15,25 @@ type Exit struct {
 	// number of results that a call wants, or -1.
 	Slot, Count, Wanted int
 	Reason              string // why the instruction could not be compiled, if that was tried
-	Work                int    // about how many instructions precede it
+	Work                int    // about how many instructions precede it; 0 with a Retry, whose exit counts them
+	Hits                uint64
 	// Retry repeats the access of a Reads or Writes. No Lua code may have run since the exit.
 	Retry Entry
+	// Next is the first result of Continue, and NextTop its Top.
+	Next    Entry
+	NextTop int
 
-	slots       []slot
-	jumps       []int
-	final       bool // it cannot be extended
-	merged      bool // it lies behind the instruction's version
-	resumed     bool // it only stands for the start of a continuation
-	chain       int  // alternatives that were tried before it
-	refund      int32
-	hits, tried uint32 // tried is hits at the last attempt to extend it
-	parked      uint32 // the registers that Retry needs
-	retryAt     int
-	continued   []continuation // the first is the most likely
+	slots     []slot
+	jumps     []int
+	final     bool // it cannot be extended
+	merged    bool // it lies behind the instruction's version
+	resumed   bool // it only stands for the start of a continuation
+	chain     int  // alternatives that were tried before it
+	refund    int32
+	due       uint64 // the hits at which to extend it next
+	parked    uint32 // the registers that Retry needs
+	retryAt   int
+	continued []continuation
 }
 
 // ExitKind says what Go has to do at an exit.
@@ -54,21 +58,21 @@ type continuation struct {
 
 // Hot counts a use of the exit, and reports whether to extend it now. Attempts that fail become rarer.
 func (e *Exit) Hot() bool {
-	e.hits++
-	return !e.final && e.hits/4 >= e.tried
+	e.Hits++
+	return e.Hits == e.due
 }
 
 // Extend compiles a trace from the exit that m has just taken, and leads the exit there. It reports whether it has.
 func (p *Program) Extend(e *Exit, m *Machine) bool {
-	e.tried = e.hits
+	e.due = 4 * e.Hits
 	if e.chain >= maxChain {
-		e.Reason, e.final = "the types of the values change too often", true
+		e.Reason, e.due = "the types of the values change too often", 0
 		return false
 	}
 	if !p.compile(e, m).Valid() {
 		return false
 	}
-	e.Reason, e.final, e.jumps = "", true, nil
+	e.Reason, e.jumps = "", nil
 	return true
 }
 
@@ -79,7 +83,7 @@ func (e *Exit) Continued(pc, top int) Entry {
 			return c.entry
 		}
 	}
-	return Entry{}
+	return 0
 }
 
 // Continue compiles the code that follows an exit, after Go has carried out its instruction or ended the slice. m stands at pc.
@@ -88,7 +92,7 @@ func (e *Exit) Continued(pc, top int) Entry {
 // in between.
 func (p *Program) Continue(e *Exit, pc, top int, m *Machine) Entry {
 	if top >= maxSlots || len(e.continued) >= maxChain {
-		return Entry{}
+		return 0
 	}
 	slots, changed := slices.Clone(e.slots), e.changes()
 	for n := range slots {
@@ -103,6 +107,9 @@ func (p *Program) Continue(e *Exit, pc, top int, m *Machine) Entry {
 	}
 	entry := p.compile(&Exit{Position: Position{e.Frame, pc, top}, slots: slots, resumed: true}, m)
 	if entry.Valid() {
+		if !e.Next.Valid() {
+			e.Next, e.NextTop = entry, top
+		}
 		e.continued = append(e.continued, continuation{pc, top, entry})
 	}
 	return entry
@@ -195,7 +202,7 @@ func (t *trace) retry(when condition, kind ExitKind, handle value, position int)
 
 // emitExits appends the code of the trace's exits.
 func (t *trace) emitExits() {
-	for i, e := range t.exits {
+	for _, e := range t.exits {
 		t.land(e.jumps...)
 		for n, s := range e.slots {
 			if s.dirty {
@@ -208,10 +215,12 @@ func (t *trace) emitExits() {
 		if e.refund > 0 {
 			t.unary(addImm, stepsReg, e.refund)
 		}
-		t.unary(movImm, ax, int32(len(t.Program.exits)+i))
-		t.ret()
+		t.returnAddress(unsafe.Pointer(e))
+		if !e.final {
+			e.due = 1
+		}
 		if e.Kind == Reads || e.Kind == Writes {
-			e.Retry = Entry{int32(t.here()), int32(e.Work)}
+			e.Retry, e.Work = Entry(t.here()), 0
 			for r := range registersIn(e.parked) {
 				t.move(r, firstParked+r)
 			}
@@ -219,4 +228,14 @@ func (t *trace) emitExits() {
 		}
 		t.metadata += int(unsafe.Sizeof(*e)) + len(e.slots)*int(unsafe.Sizeof(slot{}))
 	}
+}
+
+// Blamed returns the most frequent of the chosen exits that have a reason, or nil.
+func (p *Program) Blamed(chosen func(*Exit) bool) (blamed *Exit) {
+	for _, e := range p.exits {
+		if e.Reason != "" && e.Hits > 0 && (blamed == nil || e.Hits > blamed.Hits) && chosen(e) {
+			blamed = e
+		}
+	}
+	return blamed
 }

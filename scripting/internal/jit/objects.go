@@ -50,7 +50,7 @@ type Table struct {
 	_             [2]byte
 	Absent, Lsize uint8
 	_, Asize, _   uint32
-	Stamp         uint64 // see Machine.Stamp
+	Stamp         uint64 // see Compiler.Stamps
 	Arr, Node     unsafe.Pointer
 	Meta          *Table
 }
@@ -84,7 +84,7 @@ type Closure struct {
 // Upvalue is a variable that closures share.
 type Upvalue struct {
 	V     *Value
-	Stamp uint64 // see Machine.Stamp
+	Stamp uint64 // see Compiler.Stamps
 }
 
 // Native is a function in Go.

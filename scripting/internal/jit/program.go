@@ -28,12 +28,11 @@ const (
 
 // The words of a program's data block.
 const (
-	stepsWord = iota // during the call of a leaf
+	stepsWord  = iota // during the call of a leaf
+	callerWord        // see Prepare
 	closureWord
 	stackRoomWord
 	callRoomWord
-	stampWord
-	stampMaskWord
 	nilWord                     // two words: the value that a lookup finds for a missing key
 	stackWord     = nilWord + 2 // these are for that call too
 	costWord      = stackWord + 1
@@ -59,9 +58,11 @@ type Compiler struct {
 	// TypeName returns the result of type(v), or nil for a rare type.
 	TypeName func(v Value) Value
 	Strings  *Table // the methods of strings
-	Journal  *journal.Journal
-	Index    Value          // the string "__index"
-	NoNode   unsafe.Pointer // the hash part of tables that have none
+	// Machine code writes only to tables and upvalues whose stamp, masked by the second of these, equals the first.
+	Stamps  *[2]uint64
+	Journal *journal.Journal
+	Index   Value          // the string "__index"
+	NoNode  unsafe.Pointer // the hash part of tables that have none
 
 	Limit int64         // of Used
 	Used  *atomic.Int64 // bytes of code and its metadata
@@ -92,13 +93,10 @@ type Position struct {
 }
 
 // An Entry is where machine code starts.
-type Entry struct {
-	start int32
-	Done  int32 // the Work of the exit that it retries
-}
+type Entry int32
 
 // Valid reports whether e has code.
-func (e Entry) Valid() bool { return e.start != 0 }
+func (e Entry) Valid() bool { return e != 0 }
 
 // Machine is the state of the entered function.
 type Machine struct {
@@ -124,7 +122,7 @@ type Program struct {
 	kept      map[unsafe.Pointer]bool // the objects whose addresses are in data
 	frames    map[Frame]*Frame
 	versions  map[Position][]version
-	exits     []*Exit
+	exits     []*Exit // the code returns their addresses
 }
 
 type memory struct {
@@ -179,27 +177,25 @@ func (p *Program) Entry(pc int, m *Machine) Entry {
 	return p.compile(&Exit{Position: Position{Frame: p.Root, PC: pc}}, m)
 }
 
-// Prepare precedes Run. It passes the entered function, and the slots and calls that fit on the stacks. Machine code writes only to
-// tables and upvalues whose masked stamp is stamp.
-func (p *Program) Prepare(closure *Closure, stackRoom, callRoom int, stamp, stampMask uint64) {
-	data := (*[nilWord]uint64)(unsafe.Pointer(unsafe.SliceData(p.data)))
+// Prepare passes the entered function to the code, with the slots and calls that fit on the stacks. It returns a number for Prepared.
+func (p *Program) Prepare(closure *Closure, stackRoom, callRoom int) (caller uint64) {
+	data := p.words()
 	data[closureWord], data[stackRoomWord], data[callRoomWord] = uint64(uintptr(unsafe.Pointer(closure))), uint64(stackRoom), uint64(callRoom)
-	data[stampWord], data[stampMaskWord] = stamp, stampMask
+	data[callerWord]++
+	return data[callerWord]
+}
+
+// Prepared reports whether no other call has used the program since that Prepare. Otherwise Run needs a new one.
+func (p *Program) Prepared(caller uint64) bool { return p.words()[callerWord] == caller }
+
+func (p *Program) words() *[nilWord]uint64 {
+	return (*[nilWord]uint64)(unsafe.Pointer(unsafe.SliceData(p.data)))
 }
 
 // Run runs machine code from a valid entry until it exits, and subtracts the steps that it has used. stack is register 0 of the entered
-// function. It returns nil if the code cannot run now.
-func (p *Program) Run(e Entry, stack *Value, steps *int64) *Exit {
-	if p.runnable == nil {
-		return nil
-	}
-	given := min(*steps, maxSteps)
-	n, left := call(unsafe.Add(p.runnable, e.start), stack, unsafe.SliceData(p.data), given)
-	if n < 0 {
-		return nil
-	}
-	*steps -= given - left
-	return p.exits[n]
+// function. The exit is nil if the code cannot run now.
+func (p *Program) Run(e Entry, stack *Value, steps *int64) (exit *Exit, used int) {
+	return enter(p, e, stack, steps)
 }
 
 const traceAlignment = 16
@@ -229,7 +225,7 @@ func (p *Program) compile(from *Exit, m *Machine) (none Entry) {
 	if !p.install(t, from.jumps) {
 		return none
 	}
-	return Entry{start: int32(t.origin)}
+	return Entry(t.origin)
 }
 
 func (p *Program) install(t *trace, jumps []int) bool {

@@ -5,7 +5,7 @@ package jit
 import (
 	"runtime"
 	"syscall"
-	"unsafe"
+	_ "unsafe" // for go:linkname
 
 	"golang.org/x/sys/cpu"
 )
@@ -52,16 +52,15 @@ var writeBarrier struct {
 	_       uint64
 }
 
+// marking lets assembly reach that flag.
+var marking = &writeBarrier.enabled
+
 // Paused reports whether the collector is marking, so that Run would probably refuse.
 //
 //go:norace
 func Paused() bool { return writeBarrier.enabled }
 
-func call(code unsafe.Pointer, stack *Value, data *uint64, steps int64) (exit int, left int64) {
-	return enter(code, stack, data, steps, &writeBarrier.enabled)
-}
-
-// enter returns the number of the exit, or -1 if the collector is marking. The check is in assembly, where Go does not preempt.
+// enter is Program.Run. It returns nil if the collector is marking. That check is in assembly, where Go does not preempt.
 //
 //go:noescape
-func enter(code unsafe.Pointer, stack *Value, data *uint64, steps int64, marking *bool) (exit int, left int64)
+func enter(p *Program, e Entry, stack *Value, steps *int64) (exit *Exit, used int)

@@ -2,10 +2,7 @@
 
 package jit
 
-import (
-	"errors"
-	"unsafe"
-)
+import "errors"
 
 // Unavailable returns why this machine cannot run generated code.
 func Unavailable() string { return "unsupported_platform" }
@@ -17,4 +14,4 @@ func mapCode(int) ([]byte, error) { return nil, errors.ErrUnsupported }
 func unmapCode([]byte)            {}
 func protect([]byte, bool) error  { return errors.ErrUnsupported }
 
-func call(unsafe.Pointer, *Value, *uint64, int64) (exit int, left int64) { return -1, 0 }
+func enter(*Program, Entry, *Value, *int64) (exit *Exit, used int) { return nil, 0 }

@@ -231,11 +231,12 @@ func (t *trace) setIndex(object, key, v value) {
 	}
 }
 
-// writeBarrier leaves a run's first write to an older object to Go. It overwrites CX.
+// writeBarrier leaves a run's first write to an older object to Go. It overwrites CX and DX.
 func (t *trace) writeBarrier(object place, stampOffset int32) {
 	t.op(load, cx, field(object, stampOffset))
-	t.op(and, cx, word(stampMaskWord))
-	t.op(cmp, cx, word(stampWord))
+	t.move(dx, t.pointer(unsafe.Pointer(t.vm.Stamps)))
+	t.op(and, cx, field(dx, 8))
+	t.op(cmp, cx, field(dx, 0))
 	t.delegate(notEqual, "it changes a table or variable of an earlier call")
 }
 

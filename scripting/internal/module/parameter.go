@@ -20,6 +20,9 @@ type parameter struct {
 	name, kind string
 	initial    string
 	min, max   float64
+
+	text   string  // as it was read last
+	number float64 // its value
 }
 
 func (p *parameter) check(text string) error {
@@ -86,8 +89,11 @@ func (hs *API) readParameter(c *lua.Call, p *parameter) lua.Value {
 	case "boolean":
 		return lua.Bool(strings.EqualFold(text, "yes"))
 	}
-	n, _ := strconv.ParseFloat(text, 64)
-	return lua.Number(n)
+	if text != p.text {
+		p.text = text
+		p.number, _ = strconv.ParseFloat(text, 64)
+	}
+	return lua.Number(p.number)
 }
 
 // Parameters describes the module's parameters for CONFIG.
