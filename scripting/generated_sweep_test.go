@@ -226,9 +226,7 @@ func sweepCalls(tr *trial, entries, most int) {
 			w.preempt(step)
 		}
 		w.limitUnit()
-		if !strings.Contains(tr.program.source, "coroutine") { // the VM panics if a growing call stack meets the limit: see growCalls
-			w.limitMemory()
-		}
+		w.limitMemory()
 		if tr.diverged {
 			return
 		}

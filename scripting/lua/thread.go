@@ -130,10 +130,10 @@ func (t *Thread) setSoft(soft int) {
 
 // pushCall adds a callInfo for a function and returns it.
 func (t *Thread) pushCall(fn, base, results int, flags uint8) *callInfo {
-	t.depth++
-	if t.depth >= len(t.ci) {
+	if t.depth+1 >= len(t.ci) {
 		t.growCalls()
 	}
+	t.depth++
 	ci := &t.ci[t.depth]
 	// pc keeps what it was: it is written before anything reads it.
 	ci.cl, ci.fn, ci.base, ci.results, ci.tailCalls, ci.flags = nil, fn, base, int32(results), 0, flags
@@ -147,7 +147,6 @@ func (t *Thread) growCalls() {
 	if len(t.ci) >= maxCallDepth {
 		n = maxCallDepth + extraCalls
 		if len(t.ci) >= n {
-			t.depth--
 			t.raise(t.s.errorInHandler(), false)
 		}
 	}
@@ -156,7 +155,6 @@ func (t *Thread) growCalls() {
 	t.ci = make([]callInfo, n)
 	copy(t.ci, old)
 	if n > maxCallDepth {
-		t.depth--
 		t.runtimeError("stack overflow")
 	}
 }
