@@ -2,15 +2,9 @@ package engine
 
 // Whether a module value has changed, for callers that keep what they have derived from it.
 
-import (
-	"bytes"
-	"sync/atomic"
-)
+import "bytes"
 
-// revisions is the last number of a Revision. None repeats, not even in another keyspace.
-var revisions atomic.Uint64
-
-// A Revision stands for the contents of a module value at one time. The zero Revision stands for none.
+// A Revision stands for the contents of a module value at one time, in one keyspace. The zero Revision stands for none.
 type Revision struct {
 	number uint64 // of a large value
 	inline []byte // a copy of a small one
@@ -27,7 +21,8 @@ func (m *ModuleValue) Revision() Revision {
 	case m.o == nil:
 		return Revision{inline: bytes.Clone(m.v.inline())}
 	case m.o.revision == 0:
-		m.o.revision = revisions.Add(1)
+		m.v.db.ks.objects.revisions++
+		m.o.revision = m.v.db.ks.objects.revisions
 	}
 	return Revision{number: m.o.revision}
 }

@@ -72,6 +72,8 @@ type objectTable struct {
 	next  uint64 // next id
 	used  int64  // bytes
 
+	revisions uint64 // the last number of a Revision
+
 	shard     *slotIndex
 	strings   stringPool
 	slabs     stringSlabs

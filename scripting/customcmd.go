@@ -248,7 +248,7 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	outer := r.enterNested(cmd)
 	native := outer.native
 	k, a := r.newArgs(keys, args)
-	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, k, a) })
+	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallCallback(cmd.callback, k, a) })
 	results := native.CallMulti(r.state.Global("xpcall"), body, r.errorHandler)
 	ok, v := r.leaveNested(&outer, results)
 	if ok {

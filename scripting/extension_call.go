@@ -220,5 +220,5 @@ func (ms *modules) callFrame(c *lua.Call) int {
 	if !f.Cmd.Merge.IsNil() {
 		return ms.callMerged(c, f)
 	}
-	return c.CallMulti(f.Cmd.Callback, f.Args...)
+	return c.CallCallback(f.Cmd.Callback, f.Args...)
 }

@@ -53,7 +53,7 @@ func (ms *modules) prepareMerge(f *module.Frame, c *command.Ctx) error {
 func (ms *modules) callMerged(c *lua.Call, f *module.Frame) int {
 	s, part := &ms.run.sink, lua.Nil
 	if f.Parts == nil {
-		if n := c.CallMulti(f.Cmd.Callback, f.Args...); n > 0 {
+		if n := c.CallCallback(f.Cmd.Callback, f.Args...); n > 0 {
 			part = c.Pushed(-n)
 		}
 		if t := part.Table(); t != nil && t.Get(ms.values.err).IsString() {

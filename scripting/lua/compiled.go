@@ -115,11 +115,7 @@ func (t *Thread) spin(r *machineRun, entry jit.Entry) (last *jit.Exit, state exi
 }
 
 // spreadTo lets calls use the registers below end, if that needs no memory. Machine code cannot do that by itself.
-func (t *Thread) spreadTo(end int) {
-	for t.soft < end && 2*t.soft+stackSlack <= len(t.stack) {
-		t.soft *= 2
-	}
-}
+func (t *Thread) spreadTo(end int) { t.reserveTo(min(end, cap(t.stack)-stackSlack)) }
 
 // returnFromRoot ends the function that machine code has entered, with n results from stack index first on.
 func (t *Thread) returnFromRoot(first, n int) {

@@ -46,14 +46,27 @@ func Allocate[T any](c *Call, n int) []T { return allot[T](c.s, n) }
 // asking meta, whose __index should give the same. Both tables must be protected.
 func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	s.charge(handleSize)
-	s.ids++
-	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, stamp: s.stamp, meta: meta, env: s.globals, methods: methods, host: host}
+	v := s.initHandle(new(userdata))
+	u := v.userdata()
+	u.meta, u.methods, u.host = meta, methods, host
 	u.record, _ = host.(Record)
 	u.mutable, _ = host.(MutableRecord)
-	if u.storage, _ = host.(Storage); u.storage != nil {
-		u.view.Element = u.storage.Element()
+	if storage, ok := host.(Storage); ok {
+		v.Bind(storage, meta, methods)
 	}
+	return v
+}
+
+func (s *State) initHandle(u *userdata) Value {
+	s.ids++
+	u.kind, u.id, u.stamp, u.env = tagUserdata, s.ids, s.stamp, s.globals
 	return Value{unsafe.Pointer(u), tagUserdata}
+}
+
+// Bind completes a handle of TakeHandle, as NewHandle would for a host that is no Record.
+func (v Value) Bind(host Storage, meta, methods *Table) {
+	u := v.userdata()
+	u.meta, u.methods, u.host, u.storage, u.view.Element = meta, methods, host, host, host.Element()
 }
 
 // Host returns the object that was given to NewHandle, or nil if v is no handle.

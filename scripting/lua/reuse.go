@@ -1,6 +1,6 @@
 package lua
 
-// Reuse of a run's memory. Almost nothing outlives a run, so the next one takes over its tables, closures and strings. That saves
+// Reuse of a run's memory. Almost nothing outlives a run, so the next one takes over its tables, closures, handles and strings. That saves
 // allocating and collecting them, and they are still in the CPU's cache.
 //
 // # Invariants
@@ -42,6 +42,7 @@ type reuse struct {
 	tables   pool[Table]
 	closures pool[closure4]
 	upvalues pool[upvalue]
+	handles  pool[reusedHandle]
 	arrays   slicePool[Value]
 	nodes    slicePool[node]
 	captures slicePool[*upvalue]
@@ -79,7 +80,7 @@ func (v Value) Temporary() bool { return v.n == tagString && v.string().temporar
 // end takes back and clears what the run has taken, or leaves it to the collector if it is kept.
 func (r *reuse) end(kept bool, mode ReuseMode) {
 	r.on = false
-	if r.tables.taken|r.closures.taken|r.upvalues.taken != 0 || r.arrays.used|r.nodes.used != 0 {
+	if r.tables.taken|r.closures.taken|r.upvalues.taken|r.handles.taken != 0 || r.arrays.used|r.nodes.used != 0 {
 		r.endPools(kept)
 	}
 	switch {
@@ -106,6 +107,9 @@ func (r *reuse) endPools(kept bool) {
 		r.closures.end(kept)
 		r.upvalues.end(kept)
 		r.captures.end(kept)
+	}
+	if r.handles.taken != 0 {
+		r.endHandles(kept)
 	}
 }
 
@@ -235,6 +239,39 @@ func (s *State) newUpvalue() *upvalue {
 		return r.upvalues.take(1)
 	}
 	return new(upvalue)
+}
+
+// Reusable is the host's memory for a handle of TakeHandle.
+type Reusable interface{ Clear() }
+
+type reusedHandle struct {
+	userdata
+	memory Reusable
+}
+
+// TakeHandle returns a handle that the host will not keep, charged to the byte budget, and cleared memory for its Storage. The host must
+// then call Bind. create allocates such memory, and must be the same in every call.
+func (s *State) TakeHandle(create func() Reusable) (Value, Reusable) {
+	s.charge(handleSize) // this may end the reuse
+	var h *reusedHandle
+	if r := s.reuse; r.on && r.handles.taken < maxPooled {
+		h = r.handles.take(1)
+	} else {
+		h = new(reusedHandle)
+	}
+	if h.memory == nil {
+		h.memory = create()
+	}
+	return s.initHandle(&h.userdata), h.memory
+}
+
+func (r *reuse) endHandles(kept bool) {
+	for i := 0; i < r.handles.taken && !kept; i++ {
+		h := r.handles.objects[i]
+		h.userdata = userdata{}
+		h.memory.Clear()
+	}
+	r.handles.rewind(kept)
 }
 
 // string returns a string of n bytes with any contents, or nil if there is no room.

@@ -113,7 +113,12 @@ func (t *Table) Default(name string, words ...string) error {
 func (t *Table) All() []*Parameter { return t.list }
 
 // Find returns the parameter of that name or alias, in any case, or nil.
-func (t *Table) Find(name string) *Parameter { return t.byName[strings.ToLower(name)] }
+func (t *Table) Find(name string) *Parameter {
+	if p := t.byName[name]; p != nil { // a module may read its parameters in every call
+		return p
+	}
+	return t.byName[strings.ToLower(name)]
+}
 
 // WithoutEffect returns the names of the parameters that were set at start and have no meaning here.
 func (t *Table) WithoutEffect() (names []string) {

@@ -12,6 +12,7 @@ type trace struct {
 	slots   [maxSlots]slot
 	samples [maxSlots]Value
 	stored  map[*Value]Value // samples that the trace has assigned to tables and upvalues
+	used    int              // the slots from here on are unknown
 	pinned  uint32
 	lastUse [firstHome]int
 
@@ -28,7 +29,7 @@ type trace struct {
 func newTrace(p *Program, from *Exit, m *Machine) *trace {
 	t := &trace{assembler: assembler{origin: p.size}, Program: p, Position: from.Position, machine: m, merged: from.merged,
 		chain: from.chain, work: from.Work, stored: map[*Value]Value{}, resumed: from.resumed}
-	copy(t.slots[:], from.slots)
+	t.used = copy(t.slots[:], from.slots)
 	copy(t.samples[:], m.Stack)
 	return t
 }
@@ -42,7 +43,8 @@ func (t *trace) point() *point { return &t.Frame.function.points[t.PC] }
 func (t *trace) follow() string {
 	retry := t.merged
 	for n := 0; ; n++ {
-		t.dropDead(t.slots[:], t.PC)
+		t.used = max(t.used, t.extent())
+		t.dropDead(t.slots[:min(t.used, maxSlots)], t.PC)
 		switch p := t.point(); {
 		case n == maxTrace, t.finishes(t.PC):
 			t.leave(always, t.PC)

@@ -68,14 +68,34 @@ func (hs *API) looseBuffer(c *lua.Call) int {
 
 // arrayIn returns an array of all bytes of a string. Lua never sees its buffer, so that needs no handle, and the string takes its place.
 func (hs *API) arrayIn(t array.Type, text lua.Value, constant bool) (lua.Value, *arrayHandle) {
-	both := &struct {
-		a arrayHandle
-		b bufferHandle
-	}{b: bufferHandle{self: text, bytes: text.Bytes(), constant: constant}}
-	both.a = denseArray(&both.b, t, 0, len(both.b.bytes)/t.Size())
-	v := hs.state.NewHandle(&both.a, hs.array.meta, hs.array.methods)
+	v, h := hs.takeHandle()
+	h.buffer = bufferHandle{self: text, bytes: text.Bytes(), constant: constant}
+	h.array = denseArray(&h.buffer, t, 0, len(h.buffer.bytes)/t.Size())
+	v.Bind(&h.array, hs.array.meta, hs.array.methods)
 	v.Keep(text)
-	return v, &both.a
+	return v, &h.array
+}
+
+// runHandle is the memory of an array or buffer that no frame keeps. Later runs reuse it, as they do tables.
+type runHandle struct {
+	array  arrayHandle
+	buffer bufferHandle
+}
+
+// Clear implements lua.Reusable.
+func (h *runHandle) Clear() { *h = runHandle{} }
+
+func (hs *API) takeHandle() (lua.Value, *runHandle) {
+	v, memory := hs.state.TakeHandle(func() lua.Reusable { return new(runHandle) })
+	return v, memory.(*runHandle)
+}
+
+// takeBuffer returns an empty buffer that no frame keeps.
+func (hs *API) takeBuffer() *bufferHandle {
+	v, h := hs.takeHandle()
+	v.Bind(&h.buffer, hs.buffer.meta, hs.buffer.methods)
+	h.buffer.self = v
+	return &h.buffer
 }
 
 // scratchArray returns an array of n zeros.
@@ -93,8 +113,7 @@ func zero(c *lua.Call, b []byte) {
 }
 
 func (hs *API) newScratch(c *lua.Call, n int) *bufferHandle {
-	b := &bufferHandle{}
-	b.self = hs.state.NewHandle(b, hs.buffer.meta, hs.buffer.methods)
+	b := hs.takeBuffer()
 	b.resizeScratch(c, n)
 	return b
 }
@@ -117,7 +136,9 @@ func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
 }
 
 func (hs *API) newArray(a arrayHandle) lua.Value {
-	v := hs.state.NewHandle(&a, hs.array.meta, hs.array.methods)
+	v, h := hs.takeHandle()
+	h.array = a
+	v.Bind(&h.array, hs.array.meta, hs.array.methods)
 	v.Keep(a.buffer.self)
 	return v
 }

@@ -270,6 +270,11 @@ func checkValue(c *lua.Call) *valueHandle {
 // valueBuffer is value:buffer(n).
 func (hs *API) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
+	if id >= maxKeptHandles {
+		b := hs.takeBuffer()
+		b.value, b.id = h, uint32(id)
+		return c.Return1(b.self)
+	}
 	return c.Return1(keptHandle(&h.parts.Buffers, id, func() lua.Value {
 		return hs.state.NewHandle(&bufferHandle{value: h, id: uint32(id)}, hs.buffer.meta, hs.buffer.methods)
 	}))
