@@ -54,7 +54,7 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	return r.execute(c, spec, d)
 }
 
-// resetArgs empties argv for the next call. dropValues clears its elements.
+// resetArgs empties argv for the next call. releaseCalls clears its elements.
 func (u *run) resetArgs() { u.mostArgs, u.argv = max(u.mostArgs, len(u.argv)), u.argv[:0] }
 
 // takeArgs sets argv to the text of the arguments. It returns false if one is neither a string nor a number.

@@ -16,11 +16,9 @@
 // # Running
 //
 //	p, err := s.Load(source, "@user_script")   // once per script; a *SyntaxError has Redis's text
-//	budget := lua.Budget{Memory: 256 << 20, OnSlice: func() error { ... }}
+//	budget := lua.Budget{Memory: 256 << 20, OnSlice: func() error { ... }}.Prepare()
 //	s.BeginRun(&budget)                 // allocations from here on count for the run
-//	keys := s.NewTable(len(names), 0)   // a new table for every run
-//	keys.SetInt(s, 1, s.NewString(name))
-//	s.SetGlobal("KEYS", lua.TableValue(keys))
+//	s.SetArgGlobals(s.NewArgs(keys), s.NewArgs(args))
 //	e := s.Run(p, func(c *lua.Call) {   // called only if the script returns
 //		v := c.Arg(1)               // its first result; there are c.N()
 //	})
@@ -41,6 +39,6 @@
 //
 // A Native reads its arguments with Check..., Opt... or Arg, pushes its results and returns their number. It
 // raises errors with Errorf, ArgError or Throw, which takes any value, such as the error table of redis.call.
-// Its loops call Steps. SiteCache is a cache of the calling instruction: redis.call keeps there which command
-// a constant name is.
+// Its loops call Steps. It gets a frame on the call stack only when something needs one (frameless.go). Unless it
+// is marked with KeepsViews, the views of all handles are closed before it runs (view.go).
 package lua

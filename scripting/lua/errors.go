@@ -222,20 +222,3 @@ func (t *Thread) callerName() (kind, name string) {
 	}
 	return t.calledName(t.depth - 1)
 }
-
-// siteCache returns the cache slot of the instruction that is calling the running native; see Call.SiteCache.
-func (t *Thread) siteCache() *any {
-	t.showCalls()
-	if t.depth < 1 {
-		return nil
-	}
-	caller := &t.ci[t.depth-1]
-	if caller.cl == nil {
-		return nil
-	}
-	p := caller.cl.p
-	if p.sites == nil {
-		p.sites = make([]any, len(p.fast))
-	}
-	return &p.sites[(uintptr(caller.pc)-uintptr(p.codeStart()))/instructionSize] // that of the next instruction
-}

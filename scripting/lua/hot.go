@@ -17,6 +17,7 @@ const (
 	coolCallback = 20_000 // calls in the interpreter
 	exitCost     = 8      // in interpreted instructions
 	quickCost    = 3      // of an exit that needs no call frames
+	entryCost    = 6      // of a callback, besides its last exit
 	stepWork     = 6      // about how many instructions there are for each step
 	firstCredit  = 4000
 	retryCredit  = 200
@@ -204,6 +205,7 @@ func (t *Thread) runCallback(f *closure) bool {
 		s.KeepAlive() // machine code refers to what f reaches
 		t.compile(&c.program, &c.hotSpot, 0, f)
 	}
+	c.credit -= entryCost
 	returned := c.entry.Valid() && t.runCompiled(c.program, &c.hotSpot)
 	if !c.pays(s.compiler) {
 		c.credit, c.wait = retryCredit, coolCallback

@@ -475,12 +475,5 @@ func (c *Call) ToStringMeta(v Value) Value {
 	return r
 }
 
-// SiteCache returns a cache slot of the instruction that is calling the native. It is nil if the caller is
-// not Lua code.
-//
-// The host can keep there what it has found out for a constant first argument. Same tells whether the
-// argument still is that constant.
-func (c *Call) SiteCache() *any { return c.t.siteCache() }
-
 // Line returns the line of the Lua code that called the native, 0 if there is none.
 func (c *Call) Line() int { return max(c.t.lineAt(1), 0) }

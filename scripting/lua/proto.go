@@ -10,7 +10,7 @@ import (
 )
 
 // Proto is a compiled function. Any State can run it, any number of times, but only one goroutine at a time,
-// because call sites keep caches in it.
+// because the compiler keeps its state in it.
 type Proto struct {
 	source      string // chunk name as given to Load
 	lineDefined int
@@ -24,7 +24,6 @@ type Proto struct {
 	protos []*Proto
 	locals []localVar
 	upvals []string
-	sites  []any // caches of the call instructions, see Call.SiteCache
 
 	numUpvalues    uint8
 	numParams      uint8

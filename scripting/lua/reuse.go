@@ -74,9 +74,6 @@ func (s *State) KeepAlive() {
 	}
 }
 
-// Temporary reports whether v is a string whose memory a later run may reuse.
-func (v Value) Temporary() bool { return v.n == tagString && v.string().temporary }
-
 // end takes back and clears what the run has taken, or leaves it to the collector if it is kept.
 func (r *reuse) end(kept bool, mode ReuseMode) {
 	r.on = false

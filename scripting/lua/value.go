@@ -126,7 +126,7 @@ func (v Value) Number() float64 { return math.Float64frombits(^v.n) }
 // Bytes returns the bytes of the string that v is; v.IsString must hold. They must not be changed.
 func (v Value) Bytes() []byte { return (*String)(v.p).bytes() }
 
-// Str returns the text of the string that v is; v.IsString must hold. It copies only a Temporary string.
+// Str returns the text of the string that v is; v.IsString must hold. It copies only a string in reused memory.
 func (v Value) Str() string {
 	if v.string().temporary {
 		return string(v.Bytes())
@@ -175,7 +175,7 @@ func RawEqual(a, b Value) bool {
 }
 
 // Same reports whether a and b are equal numbers or one object. Unlike RawEqual it never compares the bytes
-// of two strings, so that a call site can recognise its own constant quickly.
+// of two strings, so that the host can recognise its own values quickly.
 func Same(a, b Value) bool { return a.n == b.n && (a.n > maxTag || a.n <= tagTrue || a.p == b.p) }
 
 // header starts every object, so that memory can be counted even through a stale pointer. kind is a tag, and

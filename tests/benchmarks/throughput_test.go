@@ -206,6 +206,15 @@ func profile(t *testing.T) {
 	record(modules, 400_000, "--pipeline", 32, "--keyspace", 1_000_000, "--command=R.SETBIT bitmap %{uniform} 1",
 		"--command=BF.ADD filter %{uniform}", "--command=BF.EXISTS filter %{uniform}", "--command=TS.ADD series * 1 ON_DUPLICATE LAST",
 		"--command=ARSET array %{uniform} value", "--command=ARGET array %{uniform}")
+	sketches := start(modules)
+	for _, create := range []string{"CMS.INITBYDIM counts 20000 7", "TOPK.RESERVE top 50 2000 7 0.9", "TDIGEST.CREATE digest"} {
+		sketches.Do(create)
+	}
+	generate(t, []string{sketches.Addr}, "--pipeline", 32, "--keyspace", 100_000, "--rounds", measure.Rounds(2), "--requests",
+		measure.Scaled(400_000), "--command=CMS.INCRBY counts %{uniform} 1", "--command=TOPK.ADD top %{uniform}",
+		"--command=TDIGEST.ADD digest %{uniform}", "--command=CF.ADDNX cuckoo %{uniform}", "--command=CMS.QUERY counts %{uniform} a b c",
+		"--command=CMS.INFO counts", "--command=TOPK.QUERY top %{uniform}")
+	sketches.Stop()
 	ports := measure.Config{Fsync: "everysec"}
 	for _, name := range []string{"tairstring", "tairzset"} {
 		ports.Evald = append(ports.Evald, "--set", "loadmodule="+measure.Root+"/examples/modules/"+name+".lua")
