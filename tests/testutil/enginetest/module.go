@@ -6,11 +6,13 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"unsafe"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/engine/storeformat"
 	"github.com/evald/evald/engine/table"
+	"github.com/evald/evald/internal/journal"
 )
 
 // module changes one value several times, with a savepoint or a transfer in between.
@@ -158,7 +160,11 @@ func (w *Workload) changeModule(db *engine.DB, key []byte) {
 			}
 			m.SetBits(id, zeros)
 		default:
-			m.Write(id, at, text[:copy(b[at:], text)])
+			if text = text[:copy(b[at:], text)]; at%2 == 0 {
+				m.Write(id, at, text)
+			} else {
+				writeInPlace(&m, id, at, text)
+			}
 		}
 		model[id] = b
 	}
@@ -166,4 +172,29 @@ func (w *Workload) changeModule(db *engine.DB, key []byte) {
 	if !maps.EqualFunc(model, maps.Collect(m.Buffers()), bytes.Equal) {
 		w.Fault("a module value differs from its model")
 	}
+}
+
+// writeInPlace writes as a module's code does: in words of several sizes, each of which has had a wrong value first.
+func writeInPlace(m *engine.ModuleValue, id uint32, at int, text []byte) {
+	m.BeginWrites()
+	var j journal.Journal
+	record := func() {
+		if _, journaled := m.Writes(); journaled {
+			m.Record(id, j.Words[:j.N])
+		}
+		j.N = 0
+	}
+	for size, b := 0, m.Buffer(id)[at:]; len(text) > 0; b, text = b[size:], text[size:] {
+		if size = 1 << (len(text) % 4); size > len(text) {
+			size = 1
+		}
+		for _, value := range [][]byte{[]byte("wrongxyz"), text} {
+			j.Add(unsafe.Pointer(&b[0]), size)
+			copy(b[:size], value)
+		}
+		if j.N == journal.Capacity {
+			record()
+		}
+	}
+	record()
 }
