@@ -110,9 +110,9 @@ lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL 
 	set -e; for peer in redis70 redis88 valkey91; do \
 	  $(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000 -peer $$peer -seed $(seed); done
 .PHONY: lua-compiled
-lua-compiled: ## [checks/scripting] the Lua, module and hostile tests with every loop compiled; generated loops against the interpreter: TIME=30m
+lua-compiled: ## [checks/scripting] the Lua, module and hostile tests with all code compiled; generated code against the interpreter: TIME=30m
 	GOGC=10 $(GO) test -pgo=off -count=1 -timeout 60m -tags luaeager ./scripting/... ./scripts ./tests/modules ./tests/loops
-	$(GO) test -pgo=off -count=1 -v -run TestOmittedChecks ./scripting/lua -args -omit '^(load|lookup|checkBounds|stringByte)$$' -loop-time 2m
+	$(GO) test -pgo=off -count=1 -v -run TestOmittedChecks ./scripting/lua -args -omit '^(load|lookup|locate|prepareWrite|stringByte)$$' -loop-time 2m
 	$(GO) test -pgo=off -count=1 -v -timeout 0 -run 'TestCompiledLoops$$' ./scripting/lua -args -loop-time $(or $(TIME),30m) \
 	  -seed $(seed)
 # That build allocates what it does not reuse, so the tests that count allocations cannot pass.

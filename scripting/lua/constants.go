@@ -21,7 +21,7 @@ func (s *State) constantField(t *Table, key Value) (Value, bool) {
 	return v, !v.IsNil() && (t != s.globals || v.n == tagNative || v.IsTable() && v.table().Readonly())
 }
 
-// beforeOverride precedes the host's assignment to a field of any table. If that may have been a constant, all code is compiled anew.
+// beforeOverride precedes the host's assignment to a field of any table. If that may have been a constant, all code is compiled again.
 func (s *State) beforeOverride(t *Table, name string) {
 	if s.compiler == nil || s.compiler.Traces == 0 {
 		return

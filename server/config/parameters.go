@@ -160,7 +160,7 @@ func scripts(v *Values) []Parameter {
 		{Name: "lua-max-script-size", Default: "64mb", Value: Int{To: &v.ScriptMaxSource, Min: 1, Unit: Bytes},
 			Summary: "The longest source of a script or a library. An extension."},
 		{Name: "lua-compile", Default: "libraries", Value: Enum{&v.LuaCompile, []string{"no", "libraries", "all"}},
-			Summary: "Whose hot loops are compiled to machine code: no, libraries (functions and modules) or all. An extension."},
+			Summary: "Whose hot code is compiled to machine code: no, libraries (functions and modules) or all. An extension."},
 		{Name: "script-debug-timeout", Default: "300", Value: Int{To: &v.ScriptDebugTimeout, Max: maxInt32},
 			Summary: "Idle timeout of a debug session in seconds; 0 for none. An extension."},
 		{Name: "script-errors-max-len", Default: "128", Value: Int{To: &v.ScriptErrorsMaxLen, Max: 1024},
