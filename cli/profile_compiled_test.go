@@ -83,7 +83,8 @@ func TestProfileShowsTheCallback(t *testing.T) {
 		"\ninterpreted\n  reason: in Go\n": respList("mode", "interpreted", "reason", "in Go"),
 	} {
 		var out strings.Builder
-		err := writeProfile(&out, "f", profiled{}.listing("function f()\n  g()\nend"), respList("measured", 1, "lines", lines, "callback", callback))
+		report := respList("measured", 1, "lines", lines, "callback", callback)
+		err := writeProfile(&out, "f", profiled{}.listing("function f()\n  g()\nend"), report)
 		if _, got, _ := strings.Cut(out.String(), "callback:"); err != nil || got != want {
 			t.Errorf("callback = %q, %v; want %q", got, err, want)
 		}

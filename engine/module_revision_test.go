@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"testing"
@@ -70,6 +71,29 @@ func TestRevisionEndsWithEveryChange(t *testing.T) {
 			if w.kept == 0 {
 				t.Errorf("seed %d: no revision has lasted on the %s", seed, role)
 			}
+		}
+	}
+}
+
+func TestRevisionEndsWithAPatch(t *testing.T) {
+	leader, follower := enginetest.New(1), enginetest.New(2)
+	applier := follower.NewApplier()
+	w := &revisionWatcher{ks: follower, revisions: map[string]engine.Revision{}, contents: map[string]string{}}
+	for turn := range 4 {
+		leader.BeginTurn(int64(1 + turn))
+		leader.Begin(false)
+		m, _ := leader.DB(0).ModuleForUpdate([]byte("key:0"), "workload")
+		if !m.Exists() {
+			m.Create(engine.ModuleType{Name: "workload", PageSize: 4096})
+			m.Resize(1, 100_000)
+			m.Write(1, 0, bytes.Repeat([]byte("x"), 100_000))
+		}
+		m.Write(1, 5000, []byte{byte(turn)})
+		leader.End()
+		var e entry
+		leader.EncodeTurn(&e)
+		if err := e.apply(applier); err != nil || w.stale() != "" {
+			t.Fatalf("turn %d: the follower's value kept its revision, or %v", turn, err)
 		}
 	}
 }

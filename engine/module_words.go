@@ -80,7 +80,7 @@ func (ks *Keyspace) touchedRanges(t *touch, f func(from, to int)) {
 	}
 }
 
-// BeginWrites lets the caller change the bytes of buffers in place, until the next Refresh. It may move the buffers, and can raise Conflict.
+// BeginWrites lets the caller change the bytes of buffers in place, until the next Refresh. It may move them, and can raise Conflict.
 func (m *ModuleValue) BeginWrites() {
 	m.touchKey()
 	m.v.touched = true

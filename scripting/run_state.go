@@ -84,7 +84,7 @@ type borrowed struct {
 	args     [][]byte       // the caller's
 	script   command.Script // for command.Check
 	output   replyDraft     // if it survived, the next error would take back this run's reply
-	native   *lua.Call      // the redis.call under way
+	native   *lua.Call      // the redis.call in progress
 	returned string         // the error that it has returned as its whole reply
 	tape     *tape          // nil: it is neither recorded nor replayed
 	owned    *library       // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil

@@ -68,7 +68,8 @@ func randomLoops(r *rand.Rand) string {
 	}
 	w.loop()
 	w.line(results)
-	w.line("for round = 1, 5 do emit(" + w.pick("pcall(main, round)", "coroutine.resume(coroutine.create(main), round, 2)") + ") end " + report)
+	w.line("for round = 1, 5 do emit(" + w.pick("pcall(main, round)", "coroutine.resume(coroutine.create(main), round, 2)") +
+		") end " + report)
 	return w.String()
 }
 
@@ -169,7 +170,8 @@ func (w *loopWriter) number(depth int, risky bool) string {
 	case n < 13:
 		return "({number} " + w.pick("+", "+", "-", "-", "*", "*", "%", "/") + " {number})"
 	case n < 14:
-		return w.pick("{value}."+w.pick("x", "y", "z"), "{value}.x", "{buffer}:size()", "hash32({text}, {half})", "hash64({text}, {half}, {half})",
+		return w.pick("{value}."+w.pick("x", "y", "z"), "{value}.x", "{buffer}:size()", "hash32({text}, {half})",
+			"hash64({text}, {half}, {half})",
 			"select(2, hash64({text}, 1, {half}))", "fixed."+w.pick("x", "y", "z"), "fixed[2]", "fixed.list[1]", "seven", "half", "where()",
 			"check({var}, 'no')", "check({test} and 1 or {other} and 2)", "({var} + '1')", "tonumber(int64.new(3) + {index})")
 	case n < 17:
@@ -250,6 +252,7 @@ func (w *loopWriter) statement() {
 			"{value}."+w.pick("x", "y", "z")+" = {number}", "for i = 1, 50 do {array}[i % 8 + 1] = i V.y = i end") + " end")
 	default:
 		w.line(w.pick("see({any})", "see({number})", "relocate()", "{other} = { {var}, {function}(1, 2) }", "see({var} .. '')",
-			"U.f = function() return {var} end see(U.f())", "{var} = select('#', unpack(T, 1, band({var}, 3)))", "{var}, {var} = hash64({text}, {half}, 1)"))
+			"U.f = function() return {var} end see(U.f())", "{var} = select('#', unpack(T, 1, band({var}, 3)))",
+			"{var}, {var} = hash64({text}, {half}, 1)"))
 	}
 }

@@ -37,8 +37,7 @@ func (f *closure) constantUpvalue(n int) (Value, bool) {
 	return *u.v, u.v == &u.closed && f.p.unassigned()>>n&1 != 0
 }
 
-// unassigned returns a bit for each upvalue of p to whose variable no function assigns. It takes all variables that lie in the same register
-// for one.
+// unassigned returns a bit for each upvalue of p to whose variable no function assigns. Variables that share a register count as one.
 func (p *Proto) unassigned() uint64 {
 	if p.numUpvalues == 0 || p.constantsKnown {
 		return p.constants

@@ -1,7 +1,8 @@
 package lua
 
 // Intrinsics: the common cases of small library functions, computed without a call frame, which would cost more than
-// they do. An intrinsic draws no memory, and raises no error except at a limit of the run. It declines anything unusual, and the function itself runs.
+// they do. An intrinsic draws no memory, and raises no error except at a limit of the run. It declines anything unusual,
+// and the function itself runs.
 
 import (
 	"math"

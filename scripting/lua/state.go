@@ -90,7 +90,7 @@ type transient struct {
 	throwing      uint8 // 1 while an error unwinds the stack
 	errDeliberate bool  // see Error.Deliberate
 	begun         bool  // BeginRun was called
-	running       bool  // a run is under way
+	running       bool  // a run is in progress
 	waits         bool  // see Waits
 	between       bool  // OnSlice is called where the run may be suspended
 	atLoop        bool  // OnSlice is called after the jump back of a loop

@@ -75,7 +75,7 @@ func fields() []field {
 		{info: "lua_compile_status", name: "lua_compile_active", help: "1 while hot Lua code is compiled to machine code."},
 		{info: "lua_compile_bytes", name: "lua_compile_bytes", help: "Memory of the machine code for Lua."},
 		{info: "lua_compile_traces", name: "lua_compile_traces_total", help: "Paths through Lua code that were compiled."},
-		{info: "lua_compile_abandoned_loops", name: "lua_compile_abandoned_loops_total", help: "Hot loops and callbacks left to the interpreter."},
+		{info: "lua_compile_abandoned_loops", name: "lua_compile_abandoned_loops_total", help: "Hot code left to the interpreter."},
 		{info: "lua_compile_failures", name: "lua_compile_failures_total", help: "Compilations to machine code that failed."},
 
 		{info: "shard_slots", name: "shard_slots", help: "Hash slots that this shard owns."},

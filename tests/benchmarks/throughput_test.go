@@ -199,7 +199,7 @@ func profile(t *testing.T) {
 		generate(t, []string{s.Addr}, append(flags, "--rounds", measure.Rounds(2), "--requests", measure.Scaled(requests))...)
 		s.Stop()
 	}
-	record(measure.Config{}, 20_000, "--pattern", "all", "--keyspace", measure.Scaled(100_000))
+	record(measure.Config{}, 10_000, "--pattern", "all", "--keyspace", measure.Scaled(10_000))
 	record(measure.Config{}, 300_000, "--pipeline", 16)
 	record(measure.Config{}, 100_000, "--pipeline", 16, "--script", typeWorkloads)
 	modules := measure.Config{Fsync: "everysec", Evald: []string{"--set", "bf-initial-size=1000000"}}
@@ -207,7 +207,8 @@ func profile(t *testing.T) {
 		"--command=BF.ADD filter %{uniform}", "--command=BF.EXISTS filter %{uniform}", "--command=TS.ADD series * 1 ON_DUPLICATE LAST",
 		"--command=ARSET array %{uniform} value", "--command=ARGET array %{uniform}")
 	sketches := start(modules)
-	for _, create := range []string{"CMS.INITBYDIM counts 20000 7", "TOPK.RESERVE top 50 2000 7 0.9", "TDIGEST.CREATE digest"} {
+	for _, create := range []string{"CMS.INITBYDIM counts 20000 7", "TOPK.RESERVE top 50 2000 7 0.9", "TDIGEST.CREATE digest",
+		"CF.RESERVE cuckoo 200000"} {
 		sketches.Do(create)
 	}
 	generate(t, []string{sketches.Addr}, "--pipeline", 32, "--keyspace", 100_000, "--rounds", measure.Rounds(2), "--requests",

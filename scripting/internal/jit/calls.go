@@ -13,7 +13,7 @@ func (t *trace) chargeCall() {
 	t.delegate(lessEqual, "").refund = 1
 }
 
-// listLength returns the length of a list that starts at a slot. b is the instruction's operand: the length plus one, or 0 for an open list.
+// listLength returns the length of a list that starts at a slot. The operand b is the length plus one, or 0 for an open list.
 func (t *trace) listLength(first, b int) (n int, known bool) {
 	if b > 0 {
 		return b - 1, true
