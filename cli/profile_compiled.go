@@ -68,7 +68,7 @@ func writeVerdicts(w io.Writer, title string, source listing, list []verdict) {
 		}
 		label := "reason"
 		if v.mode == "compiled" {
-			label = "leaves machine code"
+			label = "most frequent exit"
 		}
 		if v.reason != "" {
 			fmt.Fprintf(w, "  %s: %s\n", label, v.reason)

@@ -107,7 +107,8 @@ func TestProfileSaysWhyCallbacksAreInterpreted(t *testing.T) {
 module.command{syntax = 'M.JOIN a', callback = function(a)
   return a .. #(a .. #(a .. #(a .. #(a .. #(a .. 1)))))
 end}
-module.command{syntax = 'M.ONE', callback = function() return 1 end}`)
+module.command{syntax = 'M.ONE', callback = function() return 1 end}
+module.command{syntax = 'M.TEXT a', callback = function(a) return (tostring(a)) end}`)
 	expect := func(call string, calls int, want lua.Verdict) {
 		t.Helper()
 		words := strings.Fields(call)
@@ -122,6 +123,7 @@ module.command{syntax = 'M.ONE', callback = function() return 1 end}`)
 	expect("M.ADD k a", 1, lua.Verdict{Line: 7, Reason: lua.NotHot})
 	expect("M.JOIN a", 2000, lua.Verdict{Line: 15, Reason: "it creates a string", ReasonLine: 16})
 	expect("M.ONE", 2000, lua.Verdict{Line: 18, Reason: "it is too short to gain"})
+	expect("M.TEXT a", 2000, lua.Verdict{Line: 19, Reason: `it calls a function in Go ("tostring")`, ReasonLine: 19})
 	w.heat("M.ADD k a")
 	w.do("SCRIPT", "PROFILE", "M.ADD", "ON")
 	w.expectReplies("SCRIPT PROFILE M.ADD REPORT", "callback *8 $4 line :7 $4 mode $8 compiled ")

@@ -2,7 +2,11 @@ package lua
 
 // Why code does or does not run as machine code, for the profiler.
 
-import "github.com/evald/evald/scripting/internal/jit"
+import (
+	"fmt"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
 
 // A Verdict says how a loop of the source runs, or a callback.
 type Verdict struct {
@@ -66,11 +70,18 @@ func (s *State) describeLoop(p *Proto, pc, header int) Verdict {
 	return d
 }
 
-// blame takes the reason of an exit. Its line is left out if it lies in another chunk than p.
+// blame takes the reason of an exit. Its line and the name of what it calls are left out if it lies in another chunk than p.
 func (d *Verdict) blame(p *Proto, e *jit.Exit) {
 	d.Reason = e.Reason
-	if in := (*Proto)(e.Frame.Proto()); in.chunk() == p.chunk() {
-		d.ReasonLine = in.row(e.PC)
+	in := (*Proto)(e.Frame.Proto())
+	if in.chunk() != p.chunk() {
+		return
+	}
+	d.ReasonLine = in.row(e.PC)
+	if i := in.code[e.PC]; i.op() == opCall || i.op() == opTailCall {
+		if _, name := in.registerName(e.PC, i.a()); name != "" && name != "?" {
+			d.Reason += fmt.Sprintf(" (%.60q)", name)
+		}
 	}
 }
 
