@@ -52,7 +52,7 @@ var writeBarrier struct {
 	_       uint64
 }
 
-// marking lets assembly reach that flag.
+//lint:ignore U1000 assembly reaches the flag through it
 var marking = &writeBarrier.enabled
 
 // Paused reports whether the collector is marking, so that Run would probably refuse.
