@@ -33,7 +33,7 @@ func portCall(t testing.TB, line string) func() {
 
 func TestPortCallsDoNotAllocate(t *testing.T) {
 	for _, line := range portCalls {
-		if n := testing.AllocsPerRun(200, portCall(t, line)); n > 0 {
+		if n := hotAllocations(portCall(t, line)); n > 0 {
 			t.Errorf("%s: %v allocations", line, n)
 		}
 	}

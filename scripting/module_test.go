@@ -47,9 +47,17 @@ func moduleCall(t testing.TB, line string) func() {
 	}
 }
 
+// hotAllocations returns the allocations of a call after its code has been compiled, which allocates once.
+func hotAllocations(call func()) float64 {
+	for range 3000 {
+		call()
+	}
+	return testing.AllocsPerRun(200, call)
+}
+
 func TestModuleCallsDoNotAllocate(t *testing.T) {
 	for _, line := range []string{"BF.ADD k #", "BF.EXISTS k #", "ARGET a #", "ARSET a # other"} {
-		if n := testing.AllocsPerRun(200, moduleCall(t, line)); n > 0 {
+		if n := hotAllocations(moduleCall(t, line)); n > 0 {
 			t.Errorf("%s: %v allocations", line, n)
 		}
 	}
