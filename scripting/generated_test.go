@@ -354,6 +354,9 @@ func testRandomCalls(t *testing.T, first uint64, seeds int) {
 
 func TestGeneratedModules(t *testing.T) { testRandomCalls(t, 1, 24) }
 
+// In this one, machine code opens the views of two buffers in another order than the interpreter does.
+func TestGeneratedOrderOfViews(t *testing.T) { runTrials(t, 1345, 1, randomCalls) }
+
 func TestManyGeneratedModules(t *testing.T) {
 	testtier.Slow(t)
 	testRandomCalls(t, 1000, 400)

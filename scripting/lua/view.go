@@ -95,7 +95,11 @@ func (s *State) closeListedViews() {
 }
 
 // recordWrites gives the new words to one view of each buffer. If the host panics, the end of the run repeats that.
+// The size of the host's records depends on their order, so that must not depend on which view was opened first.
 func (s *State) recordWrites() {
+	if len(s.views) > 1 {
+		slices.SortFunc(s.views, func(a, b *userdata) int { return int(a.view.ID) - int(b.view.ID) })
+	}
 	for i, u := range s.views {
 		shares := func(other *userdata) bool {
 			return other.view.Access == jit.Journaled && other.view.Buffer == u.view.Buffer

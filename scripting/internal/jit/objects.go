@@ -114,6 +114,7 @@ type View struct {
 	Len     int // elements
 	Stride  int
 	Buffer  uintptr // the address of the host's buffer, which several views may share
+	ID      uint32  // of that buffer within its value
 	Access  Access
 	Element Element
 }

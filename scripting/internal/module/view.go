@@ -35,6 +35,7 @@ func (h *valueHandle) viewBuffer(v *jit.View, id uint32) {
 		describe(v, h.m.Buffer(id), jit.ReadOnly)
 	case journaled:
 		describe(v, h.m.Buffer(id), jit.Journaled)
+		v.ID = id
 	default:
 		describe(v, h.m.Buffer(id), jit.Writable)
 	}
