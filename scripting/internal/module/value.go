@@ -334,8 +334,8 @@ func (hs *API) wrote(c *lua.Call, n int) {
 	f.unsettled += n + modulePage
 	if f.unsettled >= settleAfter {
 		hs.settle(f)
-		c.Steps(n / bytesPerStep)
 	}
+	c.Steps(n / bytesPerStep) // in any case, because unsettled depends on when the journal was recorded
 }
 
 // settle checks the limits on what the run has written. It may stop or preempt the run.
