@@ -24,6 +24,9 @@ import (
 // Conflict is the panic of a unit that needs a key of a suspended unit.
 type Conflict struct {
 	Slow bool // no key is involved: both units are slow, and interleaving them would not end either sooner
+
+	// Await, unless it is zero, says that no other unit is involved: the unit needs a value on which the server must work first.
+	Await Await
 }
 
 // Error describes the conflict if no caller recovers the panic.

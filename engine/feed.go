@@ -42,7 +42,7 @@ type Change struct {
 	// Commands, unless empty, turn the old value of a module into the new one. See NoteCommands.
 	Commands [][][]byte
 
-	// Covered is set if the Commands of one key account for several keys, including this one. See NoteEffects.
+	// Covered is set if noted commands account for the change. They may be those of another key, or none. See NoteEffects.
 	Covered bool
 	// NewExpiry is set if the expiry of a big module value may have changed, which Commands do not account for.
 	NewExpiry bool
@@ -50,6 +50,7 @@ type Change struct {
 	Transferred bool
 
 	made          bool // it was created, perhaps after a removal
+	noted         bool // commands were noted for it alone
 	edited        bool // the contents of its object have changed
 	patchable     bool // moduleTouches has all changes of a module's value
 	moduleTouches []*touch
@@ -100,6 +101,7 @@ func (f *Feed) Read(first int) int {
 			if notes, joint = append(notes, t), joint || n.touched != nil; n.touched == nil {
 				c := f.change(ks.byID[t.db], n.key, true)
 				c.Commands, c.unexplained = append(c.Commands, n.commands...), c.unexplained-n.touches
+				c.noted = true
 			}
 		}
 	}
@@ -301,6 +303,8 @@ func (c *Change) finish() bool {
 	c.e = c.db.dict.Find(c.Key)
 	if !c.Covered && (c.Whole || c.unexplained != 0 || !c.Big()) {
 		c.Commands = nil
+	} else {
+		c.Covered = c.Covered || c.noted
 	}
 	if c.patchable = !c.Whole && c.Big() && c.Type() == TypeModule; c.patchable {
 		c.Header = c.Header || entryHas(c.e, flagOwned)
@@ -336,6 +340,14 @@ func (c *Change) Type() Type {
 
 // Big reports whether the value is stored by element or by page.
 func (c *Change) Big() bool { return c.e != nil && entryKind(c.e).big() }
+
+// ModuleBytes returns the summed lengths of the buffers and entries of a big module value, and 0 for any other.
+func (c *Change) ModuleBytes() int {
+	if o := c.db.moduleObject(c.e); o != nil {
+		return o.bytes
+	}
+	return 0
+}
 
 // ExpireAt returns the expiry in unix ms, 0 for none.
 func (c *Change) ExpireAt() int64 { return entryExpire(c.e) }

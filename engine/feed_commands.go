@@ -7,12 +7,14 @@ import (
 	"slices"
 )
 
-// NoteEffects tells feeds that running the commands in db repeats all of the unit's touches from first on. It keeps commands.
-func (db *DB) NoteEffects(commands [][][]byte, first int) {
+// NoteEffects tells feeds that running the commands in db repeats the unit's touches from first on: all, or those of the keys that only
+// accepts. It keeps commands. Without any, a replica needs none of these changes.
+func (db *DB) NoteEffects(commands [][][]byte, first int, only func(db *DB, key []byte) bool) {
 	ks, n := db.ks, &notedCommand{commands: commands}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); {
 		case t.kind != touchEntry && t.kind != touchModified || t.db == hiddenID || t.expiry:
+		case only != nil && !only(ks.byID[t.db], ks.span(t.name)):
 		case t.db != uint8(db.id):
 			return
 		default:

@@ -263,7 +263,7 @@ func (m *ModuleValue) Create(t ModuleType) {
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
 	db.ks.wantFormat = max(db.ks.wantFormat, m.Format())
 	db.ks.stats.Dirty++
-	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil && m.o.deadline == 0 {
+	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil && m.o.deadline == 0 && !m.o.converting {
 		b := append(db.ks.scratch[:0], m.o.header...)
 		for id, buf := range m.Buffers() {
 			b = append(appendInlinePrefix(b, uint64(id), len(buf)), buf...)

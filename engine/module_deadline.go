@@ -2,6 +2,9 @@ package engine
 
 // The deadline of a module value is a reserved entry of a map, and a value with one is always an object. The queue of deadlines names
 // object slots, like the index of terms, so RENAME, MOVE and SWAPDB need not change it. It is not stored, and neither are retries.
+//
+// An object's time in the queue is later than its deadline after a failure. It is earlier after the deadline has moved to a later time,
+// which is frequent and so leaves the queue alone.
 
 import (
 	"bytes"
@@ -17,6 +20,9 @@ const (
 	firstWakeRetry = 100
 	lastWakeRetry  = 60_000
 )
+
+// postponeWake is the delay after a conflict, in ms.
+const postponeWake = 10
 
 type deadlineQueue struct {
 	keys     omap.Map            // moduleObject.due u64, slot u32
@@ -54,10 +60,14 @@ func (q *deadlineQueue) first() (due int64, slot uint32) {
 
 func (o *moduleObject) setDeadline(at int64) {
 	o.deadline = at
-	if o.table != nil {
-		o.table.deadlines.schedule(o, at)
-		delete(o.table.deadlines.failures, o.slot)
+	if o.table == nil {
+		return
 	}
+	q := &o.table.deadlines
+	if o.due == 0 || at < o.due {
+		q.schedule(o, at)
+	}
+	delete(q.failures, o.slot)
 }
 
 // resetDue makes a postponed object due at its deadline again.
@@ -102,7 +112,7 @@ func (ks *Keyspace) Deadlines() (all, failing int) {
 	return ks.objects.deadlines.keys.Len(), len(ks.objects.deadlines.failures)
 }
 
-// NextWake returns when WakeNext has work, in Unix ms, or 0.
+// NextWake returns when WakeNext has work, in Unix ms, or 0. That can be before the first deadline.
 func (ks *Keyspace) NextWake() int64 {
 	if due, _ := ks.objects.deadlines.first(); due != Never {
 		return due
@@ -110,43 +120,84 @@ func (ks *Keyspace) NextWake() int64 {
 	return 0
 }
 
-// WakeNext passes the first value that is due, if there is one, to wake. No unit may be running or suspended. wake runs one that removes
-// or replaces the deadline, and reports whether that has succeeded. If not, the value is due again after a delay.
-// A value whose type has a later time in notBefore is only postponed.
-func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake func(db *DB, key []byte, typeName string) bool) {
+// A WakeResult says how a wake-up has ended.
+type WakeResult uint8
+
+// The results.
+const (
+	Woken         WakeResult = iota // the deadline was removed or replaced
+	WakeFailed                      // the value is due again after a delay that grows
+	WakePostponed                   // the unit had a Conflict, and the value is due again soon
+)
+
+// A Waker wakes a value in a unit of its own.
+type Waker func(db *DB, key []byte, typeName string) WakeResult
+
+// WakeNext passes the first value that is due, if there is one, to wake. No unit may be running. A value whose type has a later time in
+// notBefore is only postponed.
+func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake Waker) {
 	q := &ks.objects.deadlines
 	due, i := q.first()
 	if due == 0 || due > ks.now {
 		return
 	}
-	if q.failures == nil {
-		q.failures, q.parked = map[uint32]int{}, map[uint32]struct{}{}
-	}
 	slot := ks.objects.at(i)
-	o, failures := slot.v.(*moduleObject), q.failures[i]
-	if !ks.Serves(slot.name) {
+	o := slot.v.(*moduleObject)
+	switch at := notBefore[string(o.header.name())]; {
+	case o.deadline > ks.now:
+		q.schedule(o, o.deadline)
+	case slot.gone: // a suspended unit has removed it
+		q.schedule(o, ks.now+postponeWake)
+	case !ks.Serves(slot.name):
+		if q.parked == nil {
+			q.parked = map[uint32]struct{}{}
+		}
 		q.schedule(o, Never)
 		q.parked[i] = struct{}{}
-		return
-	}
-	if at := notBefore[string(o.header.name())]; at > ks.now {
-		q.schedule(o, at+int64(min(failures, 1))) // values that have not failed go first
-		return
-	}
-	db, key := ks.byID[slot.owner], bytes.Clone(slot.name)
-	ok := wake(db, key, string(o.header.name()))
-	switch o = db.moduleAt(key, db.dict.Find(key)).o; { // wake may have replaced the value
-	case o == nil || o.deadline == 0:
-	case ok: // a new deadline in the past must not keep the value ahead of all others
-		q.schedule(o, max(o.deadline, ks.now+1))
+	case at > ks.now:
+		q.schedule(o, at+int64(min(q.failures[i], 1))) // values that have not failed go first
 	default:
-		q.schedule(o, ks.now+min(int64(firstWakeRetry)<<min(failures, 16), lastWakeRetry))
-		q.failures[o.slot] = failures + 1
+		ks.Wake(ModuleRef{i, slot.id}, wake)
 	}
 }
 
-// CountAsExpiry makes the changes of the running unit so far look like the expiry of hash fields to triggers, which cannot refuse them.
-func (ks *Keyspace) CountAsExpiry() { ks.blame(ks.unit.first, ByExpiry) }
+// Wake passes a value that PeekModule finds, and whose deadline has come, to wake. No unit may be running.
+func (ks *Keyspace) Wake(ref ModuleRef, wake Waker) WakeResult {
+	q := &ks.objects.deadlines
+	db, m := ks.PeekModule(ref)
+	key, failures, result := bytes.Clone(m.Key()), q.failures[ref.slot], WakePostponed
+	if e := db.dict.Find(key); e != nil && !db.usedBySuspended(e) {
+		result = wake(db, key, string(m.TypeName()))
+		m = db.moduleAt(key, db.dict.Find(key)) // wake may have replaced the value
+	}
+	switch o := m.o; {
+	case o == nil || o.deadline == 0:
+	case result == Woken: // a new deadline in the past must not keep the value ahead of all others
+		q.schedule(o, max(o.deadline, ks.now+1))
+	case result == WakePostponed:
+		q.schedule(o, ks.now+postponeWake)
+	default:
+		if q.failures == nil {
+			q.failures = map[uint32]int{}
+		}
+		q.schedule(o, ks.now+min(int64(firstWakeRetry)<<min(failures, 16), lastWakeRetry))
+		q.failures[o.slot] = failures + 1
+	}
+	return result
+}
+
+// WakeFails reports whether the last wake-up of a value has failed.
+func (ks *Keyspace) WakeFails(ref ModuleRef) bool { return ks.objects.deadlines.failures[ref.slot] > 0 }
+
+// CountAsExpiry makes the running unit's changes of a key so far look like the expiry of hash fields to triggers, which cannot refuse them.
+func (db *DB) CountAsExpiry(key []byte) {
+	ks, cause := db.ks, ByExpiry|lastOfCause
+	for i := ks.turn.touches.Len() - 1; i >= ks.unit.first; i-- {
+		if t := ks.turn.touches.At(i); t.kind <= touchModified && t.db == uint8(db.id) && bytes.Equal(ks.span(t.name), key) {
+			t.cause, cause = cause, ByExpiry
+		}
+	}
+}
 
 // RetryWakes ends the delays after failed wake-ups.
 func (ks *Keyspace) RetryWakes() {
@@ -156,7 +207,7 @@ func (ks *Keyspace) RetryWakes() {
 	clear(ks.objects.deadlines.failures)
 }
 
-// check verifies that the queue has the objects with a deadline, and no others.
+// check verifies that the queue has the objects with a deadline and no others, and the same for the list of conversions.
 func (q *deadlineQueue) check(t *objectTable) error {
 	n := 0
 	for i := range t.slots.Len() {
@@ -167,8 +218,12 @@ func (q *deadlineQueue) check(t *objectTable) error {
 		stored, _ := o.maps[reserved.Map].Get([]byte(reserved.DeadlineKey))
 		key := o.queueKey()
 		_, queued := q.keys.Get(key[:])
-		if o.deadline != reserved.Deadline(stored) || queued != (o.deadline != 0) || o.due < o.deadline {
+		if o.deadline != reserved.Deadline(stored) || queued != (o.deadline != 0) {
 			return errors.New("the deadline of a module value differs from its place in the queue")
+		}
+		_, converting := o.maps[reserved.Map].Get([]byte(reserved.ConversionKey))
+		if _, listed := t.converting.Get(binary.BigEndian.AppendUint32(nil, o.slot)); listed != converting || o.converting != converting {
+			return errors.New("the conversion of a module value differs from the list of conversions")
 		}
 		if queued {
 			n++

@@ -25,11 +25,11 @@ func newValue(db *engine.DB, key string) *engine.ModuleValue {
 func dueValues(ks *engine.Keyspace) map[string]int64 {
 	due := map[string]int64{}
 	for ks.NextWake() != 0 && ks.NextWake() <= ks.Now() {
-		ks.WakeNext(nil, func(db *engine.DB, key []byte, typeName string) bool {
+		ks.WakeNext(nil, func(db *engine.DB, key []byte, typeName string) engine.WakeResult {
 			if m := db.Peek(key, typeName).Module; m.Exists() {
 				due[fmt.Sprint(db.Index(), key)] += m.Deadline()
 			}
-			return false
+			return engine.WakeFailed
 		})
 	}
 	ks.RetryWakes()

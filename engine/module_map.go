@@ -191,7 +191,7 @@ func (x ModuleMap) Get(key []byte) (value []byte, found bool) {
 // Rank returns how many keys of a map are below key, and whether it exists.
 func (x ModuleMap) Rank(key []byte) (rank int, found bool) {
 	if x.m.o != nil {
-		return x.tree().Rank(0, key)
+		return x.tree().Rank(table.Index{}, key)
 	}
 	rank, from, to := x.packed().seek(x.id, key)
 	return rank, from < to
@@ -265,9 +265,9 @@ func (x ModuleMap) change(key, value []byte, set bool) (added bool) {
 	return added
 }
 
-// changeInline changes nothing if the result would be too large, or would have a deadline.
+// changeInline changes nothing if the result would be too large, or would have a deadline or an unfinished conversion.
 func (x ModuleMap) changeInline(key, value []byte, set bool) (added, fits bool) {
-	if x.id == reserved.Map && string(key) == reserved.DeadlineKey {
+	if x.id == reserved.Map && reserved.IsUpkeep(key) {
 		return false, false
 	}
 	old, id := x.m.v.inline(), mapRecord+uint64(x.id)
@@ -396,35 +396,29 @@ func (o *moduleObject) unpack(id MapID, p packedMap) {
 	}
 }
 
-// An entryCursor is a position in the first index of a map. The zero value is before all entries.
+// An entryCursor is a place in the entries of all maps. The zero value is before the first.
 type entryCursor struct {
-	id       MapID
-	position []byte
+	id MapID
+	at table.Cursor
 }
 
 // entriesFrom calls f with the row of every entry from the cursor on, in order. If f returns false, the cursor is set to that entry.
 func (o *moduleObject) entriesFrom(c *entryCursor, f func(sub, val []byte) bool) (done bool) {
 	var sub []byte
-	done = true
 	for _, id := range slices.Sorted(maps.Keys(o.maps)) {
-		rank := 0
-		if id < c.id || !done {
+		if id < c.id {
 			continue
-		} else if id == c.id {
-			rank, _ = o.maps[id].Rank(0, c.position)
+		} else if id > c.id {
+			*c = entryCursor{id: id}
 		}
-		o.maps[id].Walk(rank, false, func(key, value []byte) bool {
+		if !o.maps[id].Resume(&c.at, func(key, value []byte) bool {
 			sub = appendEntrySub(sub[:0], id, key)
-			if done = f(sub, value); done {
-				return true
-			}
-			if c.id, c.position = id, bytes.Clone(key); id.IsTable() {
-				c.position, _ = table.AppendPosition(nil, 0, key, value)
-			}
+			return f(sub, value)
+		}) {
 			return false
-		})
+		}
 	}
-	return done
+	return true
 }
 
 // revertedMaps returns the maps of o as they were before the touches, which are those of entries, newest first.

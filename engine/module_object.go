@@ -53,9 +53,10 @@ type moduleObject struct {
 	longKeys bool         // a map has had a key above MaxShortMapKey
 
 	// Derived from reserved entries.
-	deadline int64 // Unix ms, or 0
-	due      int64 // its time in the queue of deadlines, which is later after a failure; 0: not queued
-	vectors  []vectorSet
+	converting bool  // see Conversion
+	deadline   int64 // Unix ms, or 0
+	due        int64 // its time in the queue of deadlines; 0: not queued
+	vectors    []vectorSet
 
 	revertMaps func() map[MapID]*table.Table // only in a Version: makes its maps, at their first use
 	reverted   map[uint32][]byte             // only in a Version: the buffers that differ from the present ones, which it shares

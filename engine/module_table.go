@@ -24,7 +24,10 @@ func (m *ModuleValue) Format() byte {
 	for id := range m.o.maps {
 		format = max(format, id.Format(nil))
 	}
-	if m.o.longKeys {
+	switch {
+	case m.o.converting:
+		return storeformat.V14
+	case m.o.longKeys:
 		return storeformat.V13
 	}
 	return format
@@ -63,7 +66,7 @@ func (p packedMap) placeRow(key, row []byte) (offset int) {
 	return offset
 }
 
-// Schema returns that of one row of a table, or nil if it is empty. Outside an upgrade, its rows differ only in their last columns.
+// Schema returns that of one row of a table, or nil if it is empty. Outside a conversion, its rows differ only in their last columns.
 func (x ModuleMap) Schema() table.Schema {
 	if x.m.o != nil {
 		return x.tree().Schema()
@@ -72,24 +75,51 @@ func (x ModuleMap) Schema() table.Schema {
 	return row
 }
 
+// Schemas calls yield with the schemas of a table's rows, and how many have each. A schema can come again.
+func (x ModuleMap) Schemas(yield func(s table.Schema, rows int) bool) {
+	if x.m.o != nil {
+		x.tree().Schemas(yield)
+		return
+	}
+	var last table.Schema
+	n := 0
+	for _, row, rest, ok := x.packed().next(); ok; _, row, rest, ok = rest.next() {
+		if n > 0 && !bytes.HasPrefix(row, last) {
+			if !yield(last, n) {
+				return
+			}
+			n = 0
+		}
+		last, n = row[:table.Schema(row).Len()], n+1
+	}
+	if n > 0 {
+		yield(last, n)
+	}
+}
+
+// Complete reports whether an index has all rows of a table. Only a value with an unfinished conversion can have one that does not.
+func (x ModuleMap) Complete(index table.Index) bool {
+	return x.m.o == nil || !x.m.o.converting || x.tree().Complete(index)
+}
+
 // IndexRank returns how many rows of a table's index are below a position, and whether one has it.
-func (x ModuleMap) IndexRank(index int, position []byte) (rank int, found bool) {
+func (x ModuleMap) IndexRank(index table.Index, position []byte) (rank int, found bool) {
 	if x.m.o != nil {
 		return x.tree().Rank(index, position)
 	}
-	found = x.packed().rowsBelow(index, position, func(int) { rank++ })
+	found = x.packed().rowsBelow(index.Number, position, func(int) { rank++ })
 	return rank, found
 }
 
 // WalkIndex is Walk for an index of a table. Unless withRows is set, f may get nil for a row.
-func (x ModuleMap) WalkIndex(index, rank int, down, withRows bool, f func(key, row []byte) bool) {
+func (x ModuleMap) WalkIndex(index table.Index, rank int, down, withRows bool, f func(key, row []byte) bool) {
 	switch {
 	case x.m.o != nil:
 		x.tree().WalkIndex(index, rank, down, withRows, f)
-	case index == 0:
+	case index.Number == 0:
 		x.Walk(rank, down, f)
 	default:
-		x.packed().walkIndex(index, rank, down, f)
+		x.packed().walkIndex(index.Number, rank, down, f)
 	}
 }
 

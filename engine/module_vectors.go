@@ -67,8 +67,11 @@ func (o *moduleObject) vectorSet(number byte) *vectorSet {
 
 // changedReserved follows the change of a reserved entry, which has added 1, 0 or -1 entries. value is nil after a removal.
 func (o *moduleObject) changedReserved(key, value []byte, added int) {
-	if string(key) == reserved.DeadlineKey {
+	switch string(key) {
+	case reserved.DeadlineKey:
 		o.setDeadline(reserved.Deadline(value))
+	case reserved.ConversionKey:
+		o.setConverting(value != nil)
 	}
 	number, id, ok := reserved.SplitVectorKey(key)
 	if !ok {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/evald/evald/engine/chunked"
+	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/engine/storeformat"
 )
 
@@ -74,13 +75,14 @@ type objectTable struct {
 
 	revisions uint64 // the last number of a Revision
 
-	shard     *slotIndex
-	strings   stringPool
-	slabs     stringSlabs
-	terms     termIndex
-	deadlines deadlineQueue
-	unindexed map[*moduleObject]struct{} // see askForIndexes
-	protected map[uint32]struct{}        // indexes of the objects of protected keys
+	shard      *slotIndex
+	strings    stringPool
+	slabs      stringSlabs
+	terms      termIndex
+	deadlines  deadlineQueue
+	converting omap.Map                   // the slots, u32, of the module values with an unfinished conversion
+	unindexed  map[*moduleObject]struct{} // see askForIndexes
+	protected  map[uint32]struct{}        // indexes of the objects of protected keys
 }
 
 // maxObject is the highest id of an object. The upper 16 bits of an id are the number of the group that made
@@ -132,7 +134,7 @@ func (t *objectTable) remove(i uint32) {
 	t.free.Append(i)
 }
 
-// attach indexes the terms and the deadline of v, if it is a module's value, under a slot. Without add it drops all that is derived from v.
+// attach indexes the terms, the deadline and the conversion of v, if it is a module's value, under a slot. Without add it drops all that is derived from v.
 // Only an attached object reports its changes.
 func (t *objectTable) attach(v object, slot uint32, add bool) {
 	o, ok := v.(*moduleObject)
@@ -144,10 +146,12 @@ func (t *objectTable) attach(v object, slot uint32, add bool) {
 		o.settle(nil)
 		o.table, o.slot, o.due = t, slot, 0
 		t.deadlines.schedule(o, o.deadline)
+		t.listConverting(o, o.converting)
 		o.askForIndexes()
 		return
 	}
 	t.deadlines.schedule(o, 0)
+	t.listConverting(o, false)
 	o.table = nil
 	delete(t.unindexed, o)
 	o.closeIndexes()

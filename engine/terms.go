@@ -129,7 +129,7 @@ type TermQuery struct {
 
 func hasAnyTerm(terms *table.Table, any []Term) (found bool) {
 	for _, t := range any {
-		rank, exact := terms.Rank(0, t.Text)
+		rank, exact := terms.Rank(table.Index{}, t.Text)
 		if found = exact; t.Prefix {
 			terms.Walk(rank, false, func(term, _ []byte) bool {
 				found = bytes.HasPrefix(term, t.Text)
@@ -263,7 +263,7 @@ func (ks *Keyspace) ScanTerms(typeName string, prefix []byte, cursor, limit int,
 		if e := db.dict.Find(o.name); db.over(e) || db.foreign(e) {
 			continue
 		}
-		from, _ := m.maps[termsMap].Rank(0, prefix)
+		from, _ := m.maps[termsMap].Rank(table.Index{}, prefix)
 		m.maps[termsMap].Walk(from, false, func(term, _ []byte) bool {
 			limit--
 			return bytes.HasPrefix(term, prefix) && f(o.name, term)

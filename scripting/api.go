@@ -18,8 +18,8 @@ import (
 func (r *Runtime) openRedis() {
 	s := r.state
 	t := s.Register("redis", []lua.Function{
-		{Name: "call", Fn: r.inRun("call/pcall", (*Runtime).call)},
-		{Name: "pcall", Fn: r.inRun("call/pcall", (*Runtime).pcall)},
+		{Name: "call", Fn: r.inRun("call", (*Runtime).call)},
+		{Name: "pcall", Fn: r.inRun("pcall", (*Runtime).pcall)},
 		{Name: "error_reply", Fn: r.errorReply},
 		{Name: "status_reply", Fn: r.statusReply},
 		{Name: "sha1hex", Fn: r.sha1hex},
@@ -58,11 +58,23 @@ func (r *Runtime) openRedis() {
 // the function. This is the only place that checks it.
 func (r *Runtime) inRun(name string, fn func(*Runtime, *lua.Call) int) lua.Native {
 	return func(c *lua.Call) int {
-		if !r.run.active {
-			r.throw(c, "ERR redis."+name+" can only be called inside a script invocation")
+		if !r.run.active || r.run.frames.Confined() != 0 {
+			r.refuseOutsideRun(c, name)
 		}
 		return fn(r, c)
 	}
+}
+
+// refuseOutsideRun raises an error, unless a callback that may use only its own value may call redis.name.
+func (r *Runtime) refuseOutsideRun(c *lua.Call, name string) {
+	if r.loading == nil && r.run.frames.Confined() != 0 {
+		r.modules.api.Require(c, "redis."+name)
+		return
+	}
+	if name == "call" || name == "pcall" {
+		name = "call/pcall"
+	}
+	r.throw(c, "ERR redis."+name+" can only be called inside a script invocation")
 }
 
 var logLevels = [...]string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	kinds "github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/trigger"
@@ -122,11 +123,11 @@ func (cs *callbacks) forget() {
 // mayUse keeps a run that has an owner's permissions from running code that someone could replace without the permission to deploy it.
 func (l *libraries) mayUse(u *run, lib *library) error {
 	if u.owned == nil || lib == u.owned || l.byName[lib.name] != lib || slices.Contains(u.owned.needs, lib.name) ||
-		slices.Contains(l.dependents(lib.name), u.owned) {
+		slices.Contains(l.dependents(lib.name), u.owned) || u.anyLibrary {
 		return nil
 	}
 	what := "a callback"
-	if u.callback == nil {
+	if !u.script.Callback {
 		what = "a function that runs as its owner"
 	}
 	return command.Error("ERR " + what + " can use library '" + lib.name + "' only if its own library requires it at the top level")
@@ -161,6 +162,9 @@ func (cs *callbacks) timerHandle(cb *callback) lua.Value {
 	}
 	for i, f := range list {
 		list[i].Fn = func(c *lua.Call) int {
+			if kind := cs.run.frames.Confined(); kind != 0 {
+				c.Errorf("%s", kinds.Refusal("timer."+f.Name, kind, kinds.MayUseKeys))
+			}
 			if !cs.run.active || cs.opt.Triggers == nil && !cs.taping() {
 				c.Errorf("%s.%s can only be called inside a function, script or callback", cb.name, f.Name)
 			}

@@ -180,7 +180,8 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 		return command.Error("ERR Invalid arguments specified for command")
 	}
 	if r.run.active {
-		return r.callNested(c, cmd, refs)
+		keys, args := cmd.splitArgs(c.Args, refs)
+		return r.callNested(c, &cmd.function, keys, args)
 	}
 	if err := r.admit(c, cmd.flags, false); err != nil {
 		return err
@@ -227,9 +228,9 @@ func (cmd *customCommand) splitArgs(args [][]byte, refs []command.KeyRef) (keys,
 	return keys, others
 }
 
-// callNested runs a custom command for the script that called it, in the same run, unit and budget. It saves
+// callNested runs a custom command or a function for the script that called it, in the same run, unit and budget. It saves
 // the state of the outer redis.call and restores it, because the callback calls commands too.
-func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.KeyRef) error {
+func (r *Runtime) callNested(c *command.Ctx, cmd *function, keys, args [][]byte) error {
 	u := &r.run
 	if u.depth >= maxNested {
 		return errNesting
@@ -238,7 +239,6 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 		return err
 	}
 	r.useLibrary(cmd.lib)
-	keys, args := cmd.splitArgs(c.Args, refs)
 	frames := u.frames // a calling module's keys and reply rules do not apply here
 	u.frames = module.Frames{Named: frames.Named}
 	defer func() {
@@ -276,7 +276,7 @@ type outerCall struct {
 }
 
 // enterNested prepares the run for the callback of cmd, and releases the memory limit that redis.call holds.
-func (vm *interpreter) enterNested(cmd *customCommand) outerCall {
+func (vm *interpreter) enterNested(cmd *function) outerCall {
 	u := &vm.run
 	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly, u.sink.form}
 	u.argv, u.text = nil, nil

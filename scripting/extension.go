@@ -113,6 +113,8 @@ type TypeInfo struct {
 	Conversion        string // "none", "running", "done" or "failed"
 	Scanned           int    // values of the type
 	Converted, Failed int
+	Unfinished, Steps int // large values that need further steps; steps so far
+	RowsLeft          int // rows of those values that lack the declared columns or indexes
 	LastError         string
 }
 
@@ -123,7 +125,8 @@ func (ms *modules) init(vm *interpreter, host moduleHost, ld *loader, errorHandl
 	u := &vm.run
 	ms.api = module.New(apiHost{ms}, module.Run{Frames: &u.frames, Ctx: &u.ctx, Script: &u.script, MaxMemory: &u.maxMemory, Calls: &u.calls,
 		Resumptions: &vm.resumptions}, vm.state, vm.opt.KS, vm.opt.Env)
-	ms.api.Fits = vm.opt.Fits
+	ms.api.Fits, ms.api.ReplicatesCommands = vm.opt.Fits, vm.opt.ReplicatesCommands
+	vm.awaitKeys = ms.api.AwaitKeys
 }
 
 // register is redis.register_module.
@@ -271,7 +274,7 @@ func (ms *modules) checkLayouts() error {
 func (r *Runtime) Types() (list []TypeInfo) {
 	for _, lib := range r.modules.published {
 		for _, t := range lib.types() {
-			list = append(list, TypeInfo(t.Info(lib.name)))
+			list = append(list, TypeInfo(r.modules.api.Info(t, lib.name)))
 		}
 	}
 	slices.SortFunc(list, func(a, b TypeInfo) int { return cmp.Compare(a.Name, b.Name) })

@@ -66,7 +66,7 @@ func (ms *modules) callReplicated(c *command.Ctx, cmd *customCommand) error {
 		named = [][][]byte{verbatim}
 	}
 	if err == nil && named != nil {
-		db.NoteEffects(named, first)
+		db.NoteEffects(named, first, nil)
 	}
 	return err
 }
@@ -172,7 +172,7 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 	if u.depth >= maxNested {
 		return errNesting
 	}
-	if err := cmp.Or(ms.libs.mayUse(u, cmd.lib), ms.checkNested(c, cmd)); err != nil {
+	if err := cmp.Or(ms.libs.mayUse(u, cmd.lib), ms.checkNested(c, &cmd.function)); err != nil {
 		return err
 	}
 	if cmd.callback.IsNil() {
@@ -190,7 +190,7 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 		return err
 	}
 	save := ms.savepoint()
-	outer, settings := ms.enterNested(cmd), ms.state.TakeSettings()
+	outer, settings := ms.enterNested(&cmd.function), ms.state.TakeSettings()
 	results := outer.native.CallMulti(ms.state.Global("xpcall"), ms.body, ms.errorHandler)
 	ms.state.RestoreSettings(settings)
 	ok, v := ms.leaveNested(&outer, results)

@@ -22,6 +22,11 @@ func (h apiHost) KeyOnTape(key []byte) string     { return clip(key, keptWordByt
 
 func (h apiHost) Refuse(c *lua.Call, reply string) { h.refuse(c, reply) }
 
+func (h apiHost) MayAwait(a engine.Await) bool {
+	u := &h.run
+	return u.active && !u.once && !u.script.Urgent && h.session == nil && h.opt.MayAwait != nil && h.opt.MayAwait(a)
+}
+
 func (h apiHost) Abort(err error) {
 	h.run.undo = true
 	h.state.Stop(err)

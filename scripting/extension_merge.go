@@ -15,7 +15,7 @@ import (
 func (ms *modules) forward(c *lua.Call) int {
 	s := &ms.run.sink
 	proto := s.proto
-	s.proto = ms.run.frames.Command(c).Proto
+	s.proto = ms.api.CommandFrame(c, "module.forward").Proto
 	v := ms.host.invoke(c, moduleForm)
 	if s.proto = proto; s.failed {
 		c.Throw(v)

@@ -16,13 +16,13 @@ func (r *Runtime) functionCommands() []command.Spec {
 	const run = command.NoScript | command.SkipMonitor | command.NoMandatoryKeys | command.Stale
 	all := []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 	return []command.Spec{
-		{Name: "fcall", Arity: -3, Since: "7.0.0", Do: func(c *command.Ctx) error { return r.fcall(c, false) },
+		{Name: "fcall", Arity: -3, CallsFunction: true, Since: "7.0.0", Do: func(c *command.Ctx) error { return r.fcall(c, false) },
 			Flags: run | command.MayReplicate, Keys: anyKeys(command.RW | command.Access | command.Update),
 			FlagsOf: r.functionFlags, After: r.account,
 			Syntax:     "function numkeys [key [key ...]] [arg [arg ...]]",
 			Summary:    "Invokes a function.",
 			Complexity: "Depends on the function that is executed."},
-		{Name: "fcall_ro", Arity: -3, Since: "7.0.0", Do: func(c *command.Ctx) error { return r.fcall(c, true) },
+		{Name: "fcall_ro", Arity: -3, CallsFunction: true, Since: "7.0.0", Do: func(c *command.Ctx) error { return r.fcall(c, true) },
 			Flags: run | command.ReadOnly, Keys: anyKeys(command.RO | command.Access),
 			FlagsOf: r.functionFlags, After: r.account,
 			Syntax:     "function numkeys [key [key ...]] [arg [arg ...]]",
@@ -99,6 +99,9 @@ func (r *Runtime) functionCommands() []command.Spec {
 
 // fcall runs a function. FCALL function numkeys [key ...] [arg ...]
 func (r *Runtime) fcall(c *command.Ctx, readOnly bool) error {
+	if r.run.active {
+		return r.callFunction(c, readOnly)
+	}
 	if r.Debugging(c.Client.ID()) {
 		return r.debug.fcall(c, readOnly)
 	}
@@ -123,7 +126,7 @@ func (r *Runtime) openCalled(c *command.Ctx, readOnly bool) (f *function, keys i
 	if err := r.admit(c, f.flags, readOnly); err != nil {
 		return nil, 0, err
 	}
-	if f.callback.IsNil() {
+	if f.callback.IsNil() && !r.run.active {
 		err = r.loader.openFunction(f)
 	}
 	return f, n, err

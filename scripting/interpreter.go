@@ -21,6 +21,8 @@ type interpreter struct {
 	run     run      // the running script
 	session *session // the debug session of the run, or nil
 
+	awaitKeys func(call *command.Ctx) // see module.API.AwaitKeys
+
 	resumptions uint64   // counts the ends of preemptions
 	loading     *library // the library whose top-level code is running, or nil
 	playback    *tape    // nil unless this is the interpreter of a Replay

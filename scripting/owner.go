@@ -47,6 +47,12 @@ func (cs *callbacks) RunsAsOwner(library string) bool {
 	return lib != nil && len(lib.ownerFunctions()) > 0
 }
 
+// Wakes implements trigger.Code.
+func (cs *callbacks) Wakes(library string) bool {
+	lib := cs.libs.byName[library]
+	return lib != nil && lib.module.Wakes()
+}
+
 // FromFile implements trigger.Code.
 func (cs *callbacks) FromFile(library string) bool {
 	lib := cs.libs.byName[library]
@@ -119,8 +125,8 @@ func (vm *interpreter) becomeOwner(owner string, lib *library) {
 }
 
 // checkNested refuses the redis.call of a command that runs as its owner, unless the calling code has that user's permissions already.
-func (vm *interpreter) checkNested(c *command.Ctx, cmd *customCommand) error {
-	owner, err := vm.ownerOf(c, &cmd.function)
+func (vm *interpreter) checkNested(c *command.Ctx, cmd *function) error {
+	owner, err := vm.ownerOf(c, cmd)
 	if user := vm.run.script.Owner; err == nil && owner != "" && owner != user && (user != "" || owner != vm.userOf(c)) {
 		return command.Error("NOPERM '" + cmd.name + "' runs as the owner of its library, so another user's script cannot call it")
 	}
@@ -144,7 +150,7 @@ func (vm *interpreter) checkInspection(c *command.Ctx, f *function) error {
 // caller is redis.caller(). It returns the name of the calling ACL user, or nil in a trigger or job.
 func (vm *interpreter) caller(c *lua.Call) int {
 	return c.Return1(vm.tapeValue(c, "redis.caller", func() lua.Value {
-		if vm.run.callback != nil {
+		if vm.run.script.Callback {
 			return lua.Nil
 		}
 		return c.NewText(vm.userOf(vm.run.caller))

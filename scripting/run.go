@@ -191,6 +191,8 @@ func (r *Runtime) finish(err *lua.Error) (reply error) {
 	}
 	if err != nil {
 		reply = r.failureReply(err)
+	} else {
+		u.frames.NoteEffects()
 	}
 	u.popFrames()
 	u.touches, u.bytes = r.opt.KS.UnitTouches()-u.touches, r.state.Memory()

@@ -54,6 +54,7 @@ type progress struct {
 	starved  bool // Options.Afford has refused it
 
 	nonPreemptible bool
+	anyLibrary     bool // see callFunction
 
 	started int64 // ns; moves forward by the time of each suspension
 	began   int64 // ns, by the clock

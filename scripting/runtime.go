@@ -20,6 +20,14 @@ type Options struct {
 	Warn func(msg string, attributes ...any)
 	// ReplicatesCommands, if set, reports whether a replica needs the commands that modules name for their changes.
 	ReplicatesCommands func() bool
+	// MayAwait, if set, reports whether the running unit may raise engine.Conflict to wait for a module's value.
+	MayAwait func(a engine.Await) bool
+	// WakeClient returns a client with the permissions of a library's owner, for the wake callback of a key. The error is a reply.
+	WakeClient func(library string, db *engine.DB, key []byte) (command.Client, error)
+	// UntrustedDeployer returns another user than that of a WakeClient who may change libraries, but not run TRIGGER OWNER; or "".
+	UntrustedDeployer func(owner command.Client) string
+	// Now returns the server's time in Unix microseconds, on any goroutine. If it is nil, RDB callbacks use the machine's.
+	Now func() int64
 	// Failed, if set, hears of every run that ends with an error which the code did not return itself.
 	Failed func(err error)
 	// Slow hears of every run that took Limits.SlowAfter or longer: its call, the script's SHA1 or the function's name, the error

@@ -98,7 +98,7 @@ func (vm *interpreter) useLibrary(lib *library) {
 
 func (vm *interpreter) useState(lib *library) {
 	// A trigger that waited for every slow script would also hold up expiry and eviction. If it does write, sharedWrite makes it wait.
-	if vm.run.callback == nil || lib.changeable || vm.opt.KS.SuspendedUsesOutsideState() {
+	if !vm.run.script.Callback || lib.changeable || vm.opt.KS.SuspendedUsesOutsideState() {
 		vm.runOnce()
 		vm.state.UseKept()
 	}
@@ -132,6 +132,9 @@ func (vm *interpreter) sharedWrite() {
 func (vm *interpreter) runOnce() {
 	if vm.opt.KS.HasSuspended() {
 		panic(engine.Conflict{})
+	}
+	if u := &vm.run; u.active && !u.once {
+		vm.awaitKeys(u.caller)
 	}
 	vm.run.once = true
 	vm.opt.KS.RunOnce()

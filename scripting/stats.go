@@ -382,7 +382,7 @@ func (vm *interpreter) userOf(c *command.Ctx) (user string) {
 
 // sender returns the user who has called a run, and who may therefore see its data. A callback has none.
 func (r *Runtime) sender(u *run) string {
-	if u.callback != nil {
+	if u.callback != nil || u.script.Callback {
 		return ""
 	}
 	return r.userOf(&u.ctx)

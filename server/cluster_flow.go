@@ -126,7 +126,7 @@ func (c *conn) delayed() bool { return c.wait.reason == forOwnCommit || c.wait.r
 // paceInput stops reading from a client that has enough commands waiting, and resumes later. The rest then waits in the client's socket.
 func (l *clients) paceInput(c *conn) {
 	full := c.in.Pending() >= readSize && (c.delayed() || c.wait.reason == forStream || c.wait.reason == forIndexes ||
-		c.flags&isResumed != 0 && (c.inputPaused || c.socket == nil))
+		c.wait.reason == forValue || c.flags&isResumed != 0 && (c.inputPaused || c.socket == nil))
 	if full == c.inputPaused {
 		return
 	}

@@ -24,6 +24,7 @@ const (
 	forOwnCommit  // the client's earlier writes (cluster_flow.go)
 	forBacklog    // the followers are behind (cluster_flow.go)
 	forIndexes    // search indexes must show whether a write fits (index_wait.go)
+	forValue      // a module's value must be woken or converted (value_wait.go)
 	forStream     // a link's item, for the log or an earlier stream (cluster_stream.go)
 	forScript     // a preempted one has its keys (sched_preempt.go)
 	forBatch      // it cannot be preempted until the open commit batch is submitted
@@ -51,6 +52,7 @@ var waitRules = [waitReasons]waitRule{
 	forOwnCommit:  {survivesClose: true},
 	forBacklog:    {survivesClose: true},
 	forIndexes:    {survivesClose: true},
+	forValue:      {survivesClose: true},
 	forStream:     {survivesClose: true, survivesStepDown: true},
 	forScript:     {survivesClose: true, keepsHalfClosed: true},
 	forBatch:      {survivesClose: true, keepsHalfClosed: true},
@@ -88,6 +90,9 @@ func (c *conn) stopped() bool { return c.flags&(closeAfter|closed) != 0 || c.wai
 // postpone keeps a command that must wait.
 func (c *conn) postpone(reason waitReason, args [][]byte) {
 	c.wait = waitState{reason: reason, passed: c.wait.passed, args: cloneArgs(args)}
+	if r := &c.s.running; r.client == c {
+		c.wait.told.arrival = r.toldBefore.arrival
+	}
 	for _, a := range args {
 		c.wait.bytes += len(a) + int(unsafe.Sizeof(a))
 	}

@@ -79,6 +79,11 @@ var waitCases = map[string]waitCase{
 		r.s.setIndexWork(search.Pending{Wait: true})
 		return func() { r.s.setIndexWork(search.Pending{}) }
 	}},
+	"value": {reason: forValue, command: "GATE.PASS gate", afterClose: true, begin: func(r *waitRig) func() {
+		r.admin.expectArgs(`"gate"`, "FUNCTION", "LOAD", gateModule)
+		r.admin.expect("GATE.CLOSE gate", "OK")
+		return func() { r.admin.send("SET open 1") }
+	}},
 	"own commit": {reason: forOwnCommit, command: "INCR b\r\nINCR a", afterClose: true, begin: func(r *waitRig) func() {
 		r.excess.Store(1)
 		r.group.hold()

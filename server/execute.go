@@ -3,6 +3,7 @@ package server
 import (
 	"sync/atomic"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting/delay"
 	"github.com/evald/evald/server/internal/callid"
@@ -37,6 +38,9 @@ type running struct {
 	preemptedAt int64 // when the command was preempted for the first time, ns
 	away        int64 // ns that it was preempted since then
 
+	own      ownKind          // of a unit of the loop
+	conflict *engine.Conflict // with which the last such unit has ended, or nil
+
 	collected *atomic.Int64 // ns that its script has waited for collections that it asked for; nil if there were none
 }
 
@@ -44,6 +48,7 @@ type running struct {
 type told struct {
 	monitor, log int
 	since        int64 // when it first had to wait, ns
+	arrival      firstWait
 }
 
 // process runs every complete command that the connection has received, unless one of them stops the connection.

@@ -49,6 +49,7 @@ func (s *Server) turns() {
 // tick reads the clock: once per turn, and after a command that took long.
 func (s *Server) tick() {
 	s.clock.Tick(s.ks)
+	s.sharedTime.Store(s.ks.NowMicros())
 	s.refreshView()
 	s.paused.endPause()
 	s.disk.applyWriteRefusal()

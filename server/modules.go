@@ -106,7 +106,7 @@ func infoModules(s *Server, b *strings.Builder) {
 		}
 		info.Fields(b, "type_"+t.Name, info.Parts{"library", t.Library, "version", t.Version, "unreadable_version", t.Unreadable,
 			"conversion", t.Conversion, "scanned", t.Scanned, "converted", t.Converted, "failed", t.Failed,
-			"rdb_version", t.RDBVersion, "rdb_newest", t.RDBNewest})
+			"rdb_version", t.RDBVersion, "rdb_newest", t.RDBNewest, "unfinished", t.Unfinished, "rows_left", t.RowsLeft, "steps", t.Steps})
 		if t.LastError != "" {
 			info.Fields(b, "conversion_error_"+t.Name, t.LastError)
 		}
@@ -118,7 +118,7 @@ func moduleList(x *command.Ctx) error {
 	return nil
 }
 
-// convertBudget is how long, in ns, one iteration converts the values of modules. It finishes the value that it has begun.
+// convertBudget is how long, in ns, one iteration converts the values of modules. It finishes the step that it has begun.
 const convertBudget = 250_000
 
 // A converter brings the stored values of Lua types to the version of their type, in the background.
@@ -132,6 +132,7 @@ type converter struct {
 	paused  *pauser
 	scripts *scripting.Runtime
 	shards  *sharding.Shard
+	running *running
 	ownUnit func(f func()) (ok bool)
 }
 
@@ -154,8 +155,15 @@ func (c *converter) step() {
 	if !c.due() {
 		return
 	}
-	c.ks.NoTouch = true
-	for end := c.env.Nanotime() + convertBudget; c.ownUnit(c.scripts.Convert) && c.scripts.Converting() && c.env.Nanotime() < end; {
+	for end := c.env.Nanotime() + convertBudget; c.unit(c.scripts.Convert) && c.due() && c.env.Nanotime() < end; {
 	}
-	c.ks.NoTouch = false
+}
+
+// unit runs a step as a unit, and reports whether that has ended.
+func (c *converter) unit(step func()) bool {
+	defer func() { c.ks.NoTouch = false }()
+	return c.ownUnit(func() {
+		c.ks.NoTouch, c.running.own = true, conversionUnit
+		step()
+	})
 }

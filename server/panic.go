@@ -34,7 +34,7 @@ func (s *Server) contain(p any, c *conn, x *command.Ctx, db *engine.DB, from out
 		panic(p)
 	}
 	if conflict, ok := p.(engine.Conflict); ok && (s.busy.depth > 0 || s.ks.InUnit() || s.running.units == units) {
-		s.conflicts(c, x, db, from)
+		s.conflicts(c, x, db, from, conflict)
 		if conflict.Slow && c != nil && c.wait.postponed() {
 			c.wait.slow = true
 		}
@@ -70,16 +70,35 @@ func (s *Server) contain(p any, c *conn, x *command.Ctx, db *engine.DB, from out
 
 // ownUnit runs f as a unit of the loop itself. If f panics, the unit is undone and ownUnit returns false.
 func (s *Server) ownUnit(f func()) (ok bool) {
-	units := s.running.units
-	defer func() { s.contain(recover(), nil, nil, nil, output.Mark{}, units) }()
+	units, outer := s.running.units, s.running.own
+	defer func() {
+		s.running.own = outer
+		s.contain(recover(), nil, nil, nil, output.Mark{}, units)
+	}()
+	s.running.own, s.running.conflict = otherUnit, nil
 	s.ks.Begin(true)
 	f()
 	if s.ks.Watched {
 		_ = s.triggers.Fire(0, trigger.RemovalsOnly)
 	}
+	if s.running.own == conversionUnit && s.store != nil && s.ks.UnitIsBulk() {
+		s.prepareRows(nil)
+	}
+	s.running.own = outer // blocked clients may run now
 	s.endUnit(nil, output.Mark{})
 	return true
 }
+
+// An ownKind says what a unit of the loop does. A function that ownUnit runs may set it.
+type ownKind uint8
+
+const (
+	clientUnit ownKind = iota // none is running
+	otherUnit
+	jobUnit
+	wakeUnit
+	conversionUnit
+)
 
 // containParser is deferred around the parsing of commands. If the parser panics, it ends the connection:
 // nobody knows where the next command begins.

@@ -32,6 +32,7 @@ func (s *Server) declarePhases() []phase {
 		{in: restricted, step: s.serveRestricted},
 		s.waits.retryPhase(),
 		s.indexWaits.phase(),
+		s.valueWaits.phase(),
 		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
 		{in: running, step: s.stopIfAsked},
 		{in: running, step: s.housekeeping.run, deadline: func() int64 { return s.housekeeping.next }, close: func() { s.gc.Close() }},

@@ -189,7 +189,7 @@ func (s *Server) stopIfDeposed() {
 //
 // If no script is preempted, the command is itself a long script. It has written a key that an earlier command of the same
 // commit batch also wrote. It cannot be preempted until that batch is committed, so it is retried after the commit.
-func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.Mark) {
+func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.Mark, conflict engine.Conflict) {
 	if s.busy.depth > 0 { // the open unit belongs to a script
 		c.out.TakeBack(from)
 		s.reject(c, x.Spec, s.busy.refusal.Error())
@@ -206,12 +206,17 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.M
 	s.pushes.drop(0)
 	s.env.Mark = 0
 	if c == nil {
+		s.running.conflict = &conflict
 		return
 	}
 	c.DB = db
 	c.out.TakeBack(from)
 	if w := c.wait.block; w != nil { // a blocking command stays blocked
-		s.preempt.blocks = append(s.preempt.blocks, w)
+		if conflict.Await.Need != 0 {
+			s.valueWaits.addBlocked(w, conflict.Await)
+		} else {
+			s.preempt.blocks = append(s.preempt.blocks, w)
+		}
 		return
 	}
 	c.postpone(forScript, x.Args)
@@ -220,7 +225,13 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from output.M
 		c.postpone(forScript, e.args)
 	}
 	now, before := s.running.told, s.running.toldBefore
-	c.wait.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime())}
+	c.wait.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime()),
+		before.arrival}
+	if conflict.Await.Need != 0 {
+		s.valueWaits.add(c, conflict.Await)
+		s.delays.park(c, delay.Loop)
+		return
+	}
 	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
 		s.delays.park(c, delay.Script)

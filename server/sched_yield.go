@@ -34,6 +34,10 @@ func (s *Server) yieldPoint() {
 		}
 		return
 	}
+	if s.running.own == conversionUnit {
+		s.callbacks.yield()
+		return
+	}
 	if now := s.env.Nanotime(); s.yieldIsDue(now, s.scripts.Limits.AsideAfter) && s.mayPreempt() {
 		s.preemptUnit(now, 0, s.nestedTurn)
 	}

@@ -59,6 +59,11 @@ func (s *Server) openScripting() {
 		CallbackEnded:  s.callbacks.ended,
 		RunsAs:         s.callbacks.runsAs,
 
+		WakeClient:        s.callbacks.wakeClient,
+		UntrustedDeployer: s.callbacks.untrustedDeployer,
+		MayAwait:          s.valueWaits.mayAwait,
+		Now:               s.sharedTime.Load,
+
 		CompileInBackground: s.compileInBackground,
 
 		ReplicatesCommands: s.repl.NeedsCommands,

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -102,6 +103,8 @@ type Server struct {
 	callbacks  callbackHost
 	upkeep     upkeep
 	converter  converter
+	valueWaits valueWaits
+	sharedTime atomic.Int64 // the keyspace's time in Unix microseconds, for other goroutines
 	recognizer recognizer
 	repacker   repacker
 	luaState   stateCounter

@@ -107,7 +107,8 @@ func (s *Server) wireServices() {
 	s.slowDisk = slowDisk{config: cfg, gate: &s.gate, member: &s.member, store: &s.store, isClientCommand: s.isClientCommand,
 		scriptEnded: s.scriptEnded, serveDuring: s.serveDuring, wake: s.Wake}
 	s.converter = converter{config: cfg, ks: ks, env: &s.env, ending: &s.ending, member: &s.member, memory: &s.memory,
-		paused: &s.paused, scripts: s.scripts, shards: &s.shards, ownUnit: s.ownUnit}
+		paused: &s.paused, scripts: s.scripts, shards: &s.shards, ownUnit: s.ownUnit, running: &s.running}
+	s.valueWaits = valueWaits{s: s}
 	s.luaState = stateCounter{scripts: s.scripts, log: log, uptime: &s.clock.Uptime}
 	s.recognizer = recognizer{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}
 	s.repacker = repacker{ks: ks, log: log, uptime: &s.clock.Uptime, mayStore: s.converter.mayStore, ownUnit: s.ownUnit}

@@ -19,9 +19,10 @@ const jobBudget = time.Millisecond
 // callbackHost is the server as the dispatcher and the callbacks see it.
 type callbackHost struct {
 	s       *Server
-	client  *conn         // whose user changes with each callback; it is not among the clients
-	owner   *command.Spec // TRIGGER OWNER
-	setUser *command.Spec // ACL SETUSER
+	client  *conn           // whose user changes with each callback; it is not among the clients
+	owner   *command.Spec   // TRIGGER OWNER
+	setUser *command.Spec   // ACL SETUSER
+	deploys []*command.Spec // the commands that bring the code of libraries
 
 	jobClient  *conn // stands in for the client of a job that is preempted
 	preempting bool  // the running job is being preempted
@@ -32,6 +33,9 @@ type callbackHost struct {
 // connect must precede the renaming of commands.
 func (h *callbackHost) connect(s *Server) {
 	h.s, h.owner, h.setUser = s, s.table.Find([]byte("trigger|owner")), s.table.Find([]byte("acl|setuser"))
+	for _, name := range []string{"function|load", "function|restore", "function|rollback", "script|deploy"} {
+		h.deploys = append(h.deploys, s.table.Find([]byte(name)))
+	}
 	h.quietUntil = map[string]int64{}
 	s.env.HasCallbacks, s.env.GuardStream = s.triggers.Uses, s.triggers.GuardStream
 	s.ks.HasBacklog = s.triggers.HasBacklog
@@ -73,7 +77,7 @@ func (h *callbackHost) failed(f CallbackFailure) {
 func (h *callbackHost) unit(f func()) bool {
 	s := h.s
 	run := func() {
-		h.preempting = false
+		h.preempting, s.running.own = false, jobUnit
 		if s.ks.Watched {
 			s.ks.TrackReads()
 		}
@@ -81,6 +85,9 @@ func (h *callbackHost) unit(f func()) bool {
 	}
 	if s.ownUnit(run) {
 		return true
+	}
+	if c := s.running.conflict; c != nil && c.Await.Need != 0 {
+		return s.valueWaits.retryJob(c.Await, run)
 	}
 	if !h.preempting || s.ending.stopped || s.ks.HasSuspended() {
 		return false
@@ -212,11 +219,16 @@ func (h *callbackHost) full() bool {
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {
-	h.client.DB, h.client.slot = x.DB, noSlot
-	if key := x.Args[2]; h.s.shards.Enabled() && len(key) > 0 {
+	h.place(x.DB, x.Args[2])
+	h.s.monitors.script(h.client, x.Spec, x.Args)
+}
+
+// place gives the callbacks' client the database and the slot of a callback's key.
+func (h *callbackHost) place(db *engine.DB, key []byte) {
+	h.client.DB, h.client.slot = db, noSlot
+	if h.s.shards.Enabled() && len(key) > 0 {
 		h.client.slot = int(engine.Slot(key))
 	}
-	h.s.monitors.script(h.client, x.Spec, x.Args)
 }
 
 func (h *callbackHost) ended(x *command.Ctx, nanos int64) {

@@ -5,10 +5,14 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/acl"
 )
 
 const (
@@ -26,6 +30,8 @@ type upkeep struct {
 	ks         *engine.Keyspace
 	scripts    *scripting.Runtime
 	unit       func(func()) bool
+	fire       func(change func() error) error
+	running    *running
 	nanotime   func() int64
 	uptimeAt   func(unixMillis int64) int64
 	writable   func() bool
@@ -40,6 +46,7 @@ type upkeep struct {
 
 func (s *Server) newUpkeep() upkeep {
 	return upkeep{ks: s.ks, scripts: s.scripts, unit: s.ownUnit, full: s.callbacks.full, failed: s.callbacks.wakeFailed,
+		fire: s.callbacks.withTriggers, running: &s.running,
 		nanotime:   func() int64 { return s.env.Nanotime() },
 		uptimeAt:   func(at int64) int64 { return s.clock.Uptime + at - s.clock.Millis },
 		maxRuntime: func() int64 { return cmp.Or(int64(s.config.TriggerMaxRuntime), maxWakeRuntime) },
@@ -65,7 +72,7 @@ func (u *upkeep) due() bool {
 }
 
 func (u *upkeep) wakePhase() phase {
-	return phase{in: ordinary, step: u.wakeValues, deadline: func() int64 {
+	return phase{in: ordinary | nested, step: u.wakeValues, deadline: func() int64 {
 		if at := u.nextWake(); at != 0 {
 			return u.uptimeAt(max(at, u.ks.Now()))
 		}
@@ -83,19 +90,32 @@ func (u *upkeep) wakeValues() {
 	}
 }
 
-func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) bool {
+// fails reports whether the callback cannot be expected to remove the deadline of a value soon.
+func (u *upkeep) fails(m *engine.ModuleValue) bool {
+	return u.ks.WakeFails(m.Ref()) || u.skipUntil[string(m.TypeName())] > u.ks.Now()
+}
+
+func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) engine.WakeResult {
 	now, began, limit := u.ks.Now(), u.nanotime(), u.maxRuntime()
 	var library string
 	var err error
 	ended := u.unit(func() {
-		u.ks.NoTouch = true
+		u.ks.NoTouch, u.running.own = true, wakeUnit
 		defer func() { u.ks.NoTouch = false }()
-		library, err = u.scripts.Wake(db, key, typeName, limit, u.full())
-		u.ks.CountAsExpiry()
+		err = u.fire(func() (err error) {
+			library, err = u.scripts.Wake(db, key, typeName, limit, u.full())
+			db.CountAsExpiry(key)
+			return err
+		})
 	})
+	if !ended && u.running.conflict != nil {
+		return engine.WakePostponed
+	}
 	u.calls++
-	if err == nil {
-		return ended // a panic has its own report
+	if err == nil && ended {
+		return engine.Woken
+	} else if err == nil {
+		return engine.WakeFailed // a panic has its own report
 	}
 	u.errors++
 	if time.Duration(u.nanotime()-began).Milliseconds() >= limit {
@@ -106,7 +126,54 @@ func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) bool {
 		u.quietUntil = now + letterLogInterval.Milliseconds()
 	}
 	u.failed(CallbackFailure{Name: typeName, Library: library, Key: string(key), Error: fmt.Sprintf("%.1000s (wake %s)", err, typeName)}, log)
-	return false
+	return engine.WakeFailed
+}
+
+// withTriggers runs change and then its triggers in the open unit. If a trigger fails, it undoes both.
+func (h *callbackHost) withTriggers(change func() error) error {
+	s := h.s
+	if !s.ks.Watched {
+		return change()
+	}
+	save, mark := s.ks.Savepoint(), s.pushes.list.len()
+	err := change()
+	if err == nil {
+		s.env.Mark = 0
+		err = s.triggers.Fire(0, 0)
+	}
+	if err == nil {
+		s.ks.Release(save)
+		return nil
+	}
+	s.ks.RollbackTo(save)
+	s.pushes.drop(mark)
+	return err
+}
+
+// wakeClient implements scripting.Options.WakeClient.
+func (h *callbackHost) wakeClient(library string, db *engine.DB, key []byte) (command.Client, error) {
+	owner, err := h.s.triggers.WakeOwner(library)
+	if err != nil {
+		return nil, err
+	}
+	client := h.clientOf(owner)
+	h.place(db, key)
+	return client, nil
+}
+
+// untrustedDeployer implements scripting.Options.UntrustedDeployer. Of several such users it returns the first by name.
+func (h *callbackHost) untrustedDeployer(owner command.Client) (name string) {
+	may := func(user *acl.User, spec *command.Spec) bool {
+		first, second, _ := strings.Cut(spec.FullName(), "|")
+		return user.Unrestricted() || user.Check(spec, [][]byte{[]byte(first), []byte(second)}) == nil
+	}
+	for _, user := range h.s.acl.Users {
+		if user != owner.(*conn).User && (name == "" || user.Name < name) && !may(user, h.owner) &&
+			slices.ContainsFunc(h.deploys, func(spec *command.Spec) bool { return may(user, spec) }) {
+			name = user.Name
+		}
+	}
+	return name
 }
 
 func (h *callbackHost) wakeFailed(f CallbackFailure, log bool) {

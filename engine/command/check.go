@@ -18,6 +18,8 @@ type Script struct {
 	Wrote      bool // it has written already, so it may go on, whatever memory and disk say
 	Urgent     bool // a callback that must not wait for work in the background
 
+	CallsFunctions bool // it may run the commands with Spec.CallsFunction
+
 	// Owner is the user whose permissions the script has instead of its client's, or "".
 	Owner string
 
@@ -67,7 +69,8 @@ func Check(c *Ctx) error {
 	if !s.takes(len(c.Args)) {
 		return ErrScriptArity
 	}
-	if s.Flags&NoScript != 0 && (!c.Script.AnyCommand || s.Group == GroupScripting) { // a script cannot start another
+	if s.Flags&NoScript != 0 && (!c.Script.AnyCommand || s.Group == GroupScripting) && // a script cannot start another
+		!(s.CallsFunction && c.Script.CallsFunctions) {
 		return ErrNotFromScript
 	}
 	if err := c.Client.Allowed(c); err != nil {

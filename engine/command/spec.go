@@ -102,6 +102,8 @@ type Spec struct {
 	Placement   Placement
 	Replication Replication
 	Do          Handler
+	// CallsFunction marks FCALL and FCALL_RO: see Script.CallsFunctions.
+	CallsFunction bool
 	// FlagsOf, if set, returns the flags of one call, for commands whose refusals depend on the arguments.
 	// Their number fits Arity.
 	FlagsOf func(s *Spec, args [][]byte) Flags

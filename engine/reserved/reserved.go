@@ -1,6 +1,7 @@
 // Package reserved lays out the entries that the server itself keeps in a module value, since store format 8. They share a map with the
 // string fields, whose keys have one byte, because modules may use every other map.
 //
+//	0xff 'u'             an unfinished Conversion, since store format 14
 //	0xff 'v' set         the VectorOptions of a set of vectors
 //	0xff 'v' set ':' id  a vector
 //	0xff 'w'             the deadline in Unix ms, u64
@@ -18,6 +19,8 @@ const (
 	Map = math.MaxUint32
 	// DeadlineKey is the key of the deadline.
 	DeadlineKey = "\xffw"
+	// ConversionKey is the key of an unfinished conversion.
+	ConversionKey = "\xffu"
 	// MaxDeadline is the latest deadline.
 	MaxDeadline = 1 << 53
 	// VectorPrefix is the length of a vector's key without its id.
@@ -26,6 +29,33 @@ const (
 
 // Is reports whether an entry of a map is reserved.
 func Is(mapID uint64, key []byte) bool { return mapID == Map && len(key) > 1 && key[0] == 0xff }
+
+// IsUpkeep reports whether a key of the map asks the server to work on the value.
+func IsUpkeep(key []byte) bool { return string(key) == DeadlineKey || string(key) == ConversionKey }
+
+// A Conversion is the state of a value that has its type's new version, but not yet all of its layout. With the zero value, only the rows
+// of its tables lack their indexes.
+type Conversion struct {
+	Resumes bool // the callback upgrade has yet to finish
+	From    int  // the version that it converts
+	Cursor  []byte
+}
+
+// Encode returns the stored form: 0, or 1, From u16 and the cursor.
+func (c Conversion) Encode() []byte {
+	if !c.Resumes {
+		return []byte{0}
+	}
+	return append(binary.BigEndian.AppendUint16([]byte{1}, uint16(c.From)), c.Cursor...)
+}
+
+// DecodeConversion decodes the value of ConversionKey. The cursor lies in it.
+func DecodeConversion(value []byte) Conversion {
+	if len(value) < 3 || value[0] != 1 {
+		return Conversion{}
+	}
+	return Conversion{true, int(binary.BigEndian.Uint16(value[1:])), value[3:]}
+}
 
 // Deadline decodes the value of DeadlineKey. 0 means none.
 func Deadline(value []byte) int64 {

@@ -284,12 +284,22 @@ func KeepLaterColumns(row, old []byte) []byte {
 // AppendPosition appends bytes that sort as the row does in an index, and end with its key. found is false if the row is not in that index.
 func AppendPosition(dst []byte, index int, key, row []byte) (position []byte, found bool) {
 	parts, found := Schema(row).Parts(index)
+	return appendParts(dst, parts, key, row), found
+}
+
+// AppendPosition is the function of that name for an index of s. The row must be in that index, but may give it another number.
+func (s Schema) AppendPosition(dst []byte, index int, key, row []byte) []byte {
+	parts, _ := s.Parts(index)
+	return appendParts(dst, parts, key, row)
+}
+
+func appendParts(dst, parts, key, row []byte) []byte {
 	r := Read(key, row)
 	for _, part := range parts {
 		column := int(part &^ Descending)
 		dst = r.Type(column).AppendSorted(dst, r.Cell(column), part >= Descending)
 	}
-	return append(dst, key...), found
+	return append(dst, key...)
 }
 
 // MaxPosition is the length limit of a result of AppendPosition.

@@ -12,7 +12,7 @@ import (
 type staging struct {
 	pages [][]byte // a growing slice would need their memory twice
 	ends  []staged
-	bytes int // as the index will count them
+	bytes int // of the positions
 }
 
 // staged is the place of an entry: its position is pages[page][from:to].
@@ -28,8 +28,7 @@ func (s *staging) add(position []byte, keyLen int) {
 	from := len(s.pages[last])
 	s.pages[last] = append(s.pages[last], position...)
 	s.ends = append(s.ends, staged{uint32(last), uint32(from), uint32(from + len(position)), uint32(keyLen)})
-	var room [binary.MaxVarintLen64]byte
-	s.bytes += len(position) + binary.PutUvarint(room[:], uint64(keyLen))
+	s.bytes += len(position)
 }
 
 func (s *staging) position(i int) []byte {
@@ -47,21 +46,20 @@ func (t *Table) Stage(key, value []byte) (added bool) {
 		return t.Set(key, value)
 	}
 	var room [positionRoom]byte
-	for i := 0; ; i++ {
-		position, is := positionIn(room[:0], i, key, value)
-		if !is {
-			return r.set(key, nil, value)
+	for i, x := range r.enter(value).distinct {
+		if x.staged == nil {
+			x.staged, r.staging = &staging{}, true
 		}
-		if i == len(r.staged) {
-			r.staged = append(r.staged, staging{})
-		}
-		r.staged[i].add(position, len(key))
+		position, _ := AppendPosition(room[:0], i, key, value)
+		x.staged.add(position, len(key))
+		r.countEntry(position, len(key), 1)
 	}
+	return r.set(key, nil, value)
 }
 
 // Settle enters the staged rows into the indexes. yield may be nil. It is told about the work done, and if it panics the table is broken.
 func (t *Table) Settle(yield func(bytes int)) {
-	if t != nil && t.rows != nil && t.rows.staged != nil {
+	if t != nil && t.rows != nil && t.rows.staging {
 		t.settle(yield)
 	}
 }
@@ -70,8 +68,11 @@ func (t *Table) settle(yield func(bytes int)) {
 	if yield == nil {
 		yield = func(int) {}
 	}
-	for i := range t.rows.staged {
-		s := &t.rows.staged[i]
+	for x := range t.rows.eachIndex {
+		s := x.staged
+		if s == nil {
+			continue
+		}
 		keys := make([]order.Key, len(s.ends))
 		for j := range keys {
 			keys[j].Index = j
@@ -79,12 +80,12 @@ func (t *Table) settle(yield func(bytes int)) {
 		sorter := order.Sorter{Text: s.position, Progress: yield}
 		sorter.Sort(keys, make([]order.Key, len(keys)), 0, len(keys))
 		var keyLen [binary.MaxVarintLen64]byte
-		t.ensureIndex(i).SetSorted(len(keys), func(j int) (key, value []byte) {
+		x.entries.SetSorted(len(keys), func(j int) (key, value []byte) {
 			at := keys[j].Index
 			yield(len(s.position(at)))
 			return s.position(at), binary.AppendUvarint(keyLen[:0], uint64(s.ends[at].keyLen))
 		})
-		*s = staging{}
+		x.staged = nil
 	}
-	t.rows.staged = nil
+	t.rows.staging = false
 }

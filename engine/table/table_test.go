@@ -3,6 +3,7 @@ package table
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -69,7 +70,8 @@ func compare(t *testing.T, table *Table, model map[string]record) {
 		}
 		slices.SortFunc(want, func(a, b record) int { return cmp.Or(order(a, b), strings.Compare(a.key, b.key)) })
 		rank := 0
-		table.WalkIndex(index, 0, false, true, func(key, row []byte) bool {
+		x, _ := testSchema.Index(index)
+		table.WalkIndex(x, 0, false, true, func(key, row []byte) bool {
 			r := Read(key, row)
 			if w := want[rank]; string(key) != w.key || !bytes.Equal(row, w.row()) || r.Cell(3).Bits != uint64(w.integer) ||
 				r.Cell(0).Bits != math.Float64bits(w.number) {
@@ -113,6 +115,72 @@ func TestAgainstModel(t *testing.T) {
 		}
 		compare(t, table, model)
 	}
+}
+
+// Rows change between schemas that share some indexes under other numbers, or none.
+func TestMixedSchemas(t *testing.T) {
+	types := []Type{String, Integer, Integer}
+	var schemas []Schema
+	for _, indexes := range [][][]byte{{{1}}, {{2}, {1}}, {{2}}, nil, {{1 + Descending}, {2}, {2}}} {
+		schemas = append(schemas, NewSchema(types, 0, indexes))
+	}
+	for seed := range testseed.Range(uint64(4)) {
+		rng, table, model := rand.New(rand.NewPCG(seed, 2)), NewRows(nil), map[string][]byte{}
+		var cursor Cursor
+		var used []Schema
+		var unseen map[string]bool // rows that the pass must still have
+		for step := range 1500 {
+			if step%100 == 0 {
+				used = []Schema{schemas[rng.IntN(len(schemas))], schemas[rng.IntN(len(schemas))]}
+			}
+			key := strconv.Itoa(rng.IntN(20))
+			row := Integer.Append(Integer.Append(slices.Clip(used[rng.IntN(2)]), Cell{Bits: rng.Uint64N(5)}), Cell{Bits: rng.Uint64N(5)})
+			if rng.IntN(5) == 0 {
+				table.Delete([]byte(key))
+				delete(model, key)
+			} else {
+				table.Set([]byte(key), row)
+				model[key] = row
+			}
+			delete(unseen, key)
+			n := 0
+			if table.Resume(&cursor, func(key, _ []byte) bool {
+				if n++; n <= 3 {
+					delete(unseen, string(key))
+				}
+				return n <= 3
+			}) {
+				if len(unseen) > 0 {
+					t.Fatalf("seed %d, step %d: a pass has missed %v", seed, step, unseen)
+				}
+				cursor, unseen = Cursor{}, map[string]bool{}
+				for key := range model {
+					unseen[key] = true
+				}
+			}
+			loaded := NewRows(nil)
+			for key, row := range model {
+				loaded.Stage([]byte(key), row)
+			}
+			all, rank := keysFrom(table, 0), rng.IntN(len(model)+1)
+			if err := errors.Join(table.Check(), loaded.Check(), table.Clone().Check()); err != nil || len(all) != len(model) ||
+				!slices.Equal(all, keysFrom(loaded, 0)) || !slices.Equal(all[rank:], keysFrom(table, rank)) {
+				t.Fatalf("seed %d, step %d: the walk has %v, and that of a load %v: %v", seed, step, all, keysFrom(loaded, 0), err)
+			}
+			x, _ := schemas[0].Index(0)
+			want := !slices.ContainsFunc(all, func(key string) bool {
+				return !bytes.HasPrefix(model[key], schemas[0]) && !bytes.HasPrefix(model[key], schemas[1])
+			})
+			if table.Complete(x) != want {
+				t.Fatalf("seed %d, step %d: the shared index is complete: %v, want %v", seed, step, !want, want)
+			}
+		}
+	}
+}
+
+func keysFrom(table *Table, rank int) (keys []string) {
+	table.Walk(rank, false, func(key, _ []byte) bool { keys = append(keys, string(key)); return true })
+	return keys
 }
 
 func TestScanOfAnotherTableStartsOver(t *testing.T) {

@@ -94,10 +94,11 @@ func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 	waiting := slices.DeleteFunc(d.code.Waiting(libraries), func(name string) bool {
 		return d.catalog.rows[name] == nil || !d.catalog.rows[name].Functions
 	})
-	libraries = slices.DeleteFunc(libraries, func(name string) bool {
-		return d.catalog.rows[name] == nil && len(d.code.Registrations(name)) == 0 && !d.code.RunsAsOwner(name)
+	waking := slices.DeleteFunc(slices.Clone(libraries), func(name string) bool {
+		return d.guarded(name) || d.catalog.rows[name] == nil && !d.code.Wakes(name)
 	})
-	if len(libraries)+len(waiting) == 0 {
+	libraries = slices.DeleteFunc(libraries, func(name string) bool { return !d.guarded(name) })
+	if len(libraries)+len(waiting)+len(waking) == 0 {
 		return nil
 	}
 	by := d.host.Deployer()
@@ -126,6 +127,9 @@ func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 		if len(row.Owner) == 0 && claimed {
 			row.Owner, row.Named = []byte(by.User), true
 		}
+		if d.code.Wakes(library) {
+			rows[i] = row
+		}
 		if d.code.RunsAsOwner(library) {
 			row.Functions, row.Granted, rows[i] = true, old.Granted || claimed, row
 		}
@@ -142,6 +146,9 @@ func (d *Dispatcher) Deploy(libraries, loaded []string) error {
 	}
 	for i, library := range libraries {
 		d.store(library, rows[i])
+	}
+	for _, library := range waking {
+		d.store(library, d.wakingRow(by, library, slices.Contains(loaded, library)))
 	}
 	return nil
 }

@@ -20,6 +20,8 @@ type Code interface {
 	Version(library string) int
 	// RunsAsOwner reports whether a library has a function or command with the flag run-as-owner.
 	RunsAsOwner(library string) bool
+	// Wakes reports whether a library declares a type with a wake callback.
+	Wakes(library string) bool
 	// FromFile reports whether a library comes from a loadmodule line.
 	FromFile(library string) bool
 	// Waiting returns the quarantined libraries that require one of these, directly or through each other.

@@ -8,6 +8,7 @@ package trigger
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 
@@ -31,6 +32,35 @@ func (d *Dispatcher) FunctionOwner(library string) (string, error) {
 	default:
 		return row.owner, nil
 	}
+}
+
+// WakeOwner returns the user whose permissions the wake callbacks of a library have. The error is a reply.
+func (d *Dispatcher) WakeOwner(library string) (string, error) {
+	row := cmp.Or(d.catalog.rows[library], &libraryRow{})
+	if row.owner == "" || !d.host.HasUser(row.owner) {
+		return "", command.Error(lacksOwner(library, row.owner))
+	}
+	return row.owner, nil
+}
+
+// guarded reports whether a library has or had registrations or flagged functions, so that not every user may change it.
+func (d *Dispatcher) guarded(library string) bool {
+	row := d.catalog.rows[library]
+	return row != nil && (row.Functions || len(row.Entries) > 0) || len(d.code.Registrations(library)) > 0 || d.code.RunsAsOwner(library)
+}
+
+// wakingRow returns the row of a changed library that is not guarded, and has an owner only for wake. Any user may deploy it, because wake
+// needs no owner to change its own value. So its owner stays only if the user could have made code run as that owner anyway.
+func (d *Dispatcher) wakingRow(by Deployer, library string, claimed bool) *libraryRow {
+	switch old := d.catalog.rows[library]; {
+	case !d.code.Wakes(library):
+		return nil
+	case old != nil && old.owner != "" && (by.Permitted || by.User == old.owner):
+		return &libraryRow{Owner: old.Owner, Named: true}
+	case claimed:
+		return &libraryRow{Owner: []byte(by.User), Named: true}
+	}
+	return &libraryRow{}
 }
 
 // owned reports whether the callback has an owner that exists here.
@@ -68,6 +98,9 @@ func (d *Dispatcher) mayChange(by Deployer, library string) error {
 func (d *Dispatcher) setOwner(c *command.Ctx) error {
 	library, user := string(c.Args[2]), string(c.Args[3])
 	old := d.catalog.rows[library]
+	if old == nil && d.code.Wakes(library) { // it was stored before wake had an owner
+		old = &libraryRow{}
+	}
 	switch {
 	case old == nil:
 		return command.Error("ERR no library of that name has triggers or jobs")

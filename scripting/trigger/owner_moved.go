@@ -39,6 +39,9 @@ func (d *Dispatcher) Adopt(library string, value []byte, sameCode bool) error {
 		return command.Error("ERR the owner and the pauses of library '" + library + "' are corrupt")
 	}
 	by := d.host.Deployer()
+	if !by.Permitted && !d.guarded(library) { // it keeps the result of wakingRow
+		return nil
+	}
 	if err := d.mayChange(by, library); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ type fakeCode map[string][]*Registration
 
 func (c fakeCode) Registrations(library string) []*Registration { return c[library] }
 func (fakeCode) RunsAsOwner(string) bool                        { return false }
+func (fakeCode) Wakes(string) bool                              { return false }
 func (fakeCode) FromFile(string) bool                           { return false }
 func (fakeCode) Waiting([]string) []string                      { return nil }
 func (fakeCode) Version(string) int                             { return 1 }

@@ -52,6 +52,10 @@ type Encoder struct {
 	Attributes bool
 	// NoProducers leaves out the state of idempotent producers, for replicas that lack the streams of Redis 8.8.
 	NoProducers bool
+	// MaxWhole, unless it is 0, is the size in bytes above which a module's value is not encoded whole. Begin then sets Incomplete, and the
+	// stream must end.
+	MaxWhole   int
+	Incomplete bool
 
 	writer
 	selected  int    // by the finished units; -1: unknown
@@ -172,6 +176,7 @@ func (e *Encoder) whole(c *engine.Change) {
 	switch t := c.Type(); {
 	case t == engine.TypeNone:
 		e.begin("UNLINK", 1).bytes(c.Key)
+	case e.omits(c):
 	case t == engine.TypeString && c.ExpireAt() == 0:
 		e.begin("SET", 2).bytes(c.Key).bytes(c.Text(e.number[:]))
 	case t == engine.TypeString:
@@ -191,6 +196,12 @@ func (e *Encoder) whole(c *engine.Change) {
 	default:
 		e.restore(c, c.Dump(e.Attributes))
 	}
+}
+
+// omits reports whether a value is too large to be encoded whole.
+func (e *Encoder) omits(c *engine.Change) bool {
+	e.Incomplete = e.Incomplete || e.MaxWhole > 0 && c.ModuleBytes() > e.MaxWhole
+	return e.Incomplete
 }
 
 func (e *Encoder) restore(c *engine.Change, payload []byte) {

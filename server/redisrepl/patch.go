@@ -13,7 +13,9 @@ const patchCommand = "EVALD-PATCH"
 // patch encodes the change of a Lua module's value. It returns false if it has sent the whole value.
 func (e *Encoder) patch(c *engine.Change) (ok bool) {
 	if e.row, ok = c.AppendPatch(e.row[:0]); !ok {
-		e.begin("RESTORE", 5).bytes(c.Key).int64(c.ExpireAt()).bytes(c.DumpRaw()).word("REPLACE").word("ABSTTL")
+		if !e.omits(c) {
+			e.restore(c, c.DumpRaw())
+		}
 		return false
 	}
 	e.begin(patchCommand, 2).bytes(c.Key).bytes(e.row)

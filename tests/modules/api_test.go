@@ -50,6 +50,21 @@ func TestGuides(t *testing.T) {
 		RING.MEAN read => 21.5`)
 }
 
+func TestGuidesOfStepwiseUpgrades(t *testing.T) {
+	c, guide, tables := serve(t), blocks(t, "modules.md"), blocks(t, "module-tables.md")
+	c.Want("ring", "FUNCTION LOAD", guide[0])
+	c.Want("board", "FUNCTION LOAD", tables[0])
+	c.Want("OK", "RING.CREATE r SIZE 25000")
+	c.fillWith("call('RING.PUSH', 'r', 2) if i <= 3000 then call('BOARD.ADD', 'b', 'm' .. i, i, 0) end", 25000)
+	c.Want("ring", "FUNCTION LOAD REPLACE", strings.Replace(guide[0], "version = 1, fields = {'size', 'first', 'count'}",
+		guide[5]+"version = 2, fields = {'size', 'first', 'count', 'sum'}", 1)+
+		"module.command{syntax = 'SUM key', callback = function(k) return Ring.open(k).sum end}")
+	c.Want("board", "FUNCTION LOAD REPLACE", strings.Replace(tables[0], "tables = {",
+		tables[2]+"version = 2, tables = {scores = {columns = {'member:string', 'scores:numbers'}, key = 'member'},", 1)+
+		"module.command{syntax = 'MOVED key', callback = function(k) local b = Board.open(k) return {b.rows:count(), b.scores:count()} end}")
+	c.play("SUM r => 50000\nMOVED b => [0 3000]")
+}
+
 func TestLayoutOutlivesTheLibrary(t *testing.T) {
 	s, c := serveOnDisk(t)
 	ring := blocks(t, "modules.md")[0]

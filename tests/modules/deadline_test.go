@@ -21,11 +21,9 @@ local actions = {
 	count = function() end,
 	fail = function() error('broken') end,
 	loop = function() while true do end end,
-	call = function() redis.call('SET', 'other', 1) end,
-	open = function() T.create('other') end,
 	grow = function(v) v:buffer(1):resize(2000) end,
 	delete = function(v) v:delete() end,
-	again = function(v) v:wake_at(0) end,
+	again = function(v) v:wake_at(module.now()) end,
 }
 T = module.type{name = 'testalarm', fields = {'count', 'action:string'},
 	wake = function(v) v.count = v.count + 1 actions[v.action](v) end,
@@ -56,7 +54,7 @@ func serveAlarms(t *testing.T) (*evaldtest.Server, conn) {
 
 func TestGuideOfDeadlines(t *testing.T) {
 	s, c := serveAlarms(t)
-	playGuide(c, blocks(t, "module-deadlines.md"))
+	playGuide(c, blocks(t, "module-deadlines.md")[:2])
 	c.Want("OK", "RESTORE restored 0", c.Try("DUMP guests"))
 	c.Want("OK", "CONFIG SET notify-keyspace-events Kd")
 	subscriber := dial(t, s.Addr())
@@ -138,12 +136,6 @@ func TestWakeFailures(t *testing.T) {
 	c.Want("alarm", "FUNCTION LOAD", strings.Replace(alarmModule, "error('broken')", "", 1))
 	s.Advance(time.Millisecond)
 	c.play("RUNG bad => [1 0]\nINFO stats => ...wake_deadlines:0...wake_failing:0...")
-	for action, want := range map[string]string{"call": "only its own value", "open": "No permissions"} {
-		c.Try("ALARM k", action, "1")
-		s.Advance(time.Millisecond)
-		wantCallbackErrors(t, s, want)
-		c.Want("1", "DEL k other")
-	}
 	c.play("CONFIG SET trigger-max-runtime 20 => OK\nALARM a loop 1 => OK\nALARM b loop 1 => OK\nALARM c count 2 => OK")
 	before := c.Number("wake_errors")
 	s.Advance(2 * time.Millisecond)

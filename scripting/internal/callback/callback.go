@@ -49,6 +49,7 @@ const (
 	MayReadTime      = MayUseKeys | Upgrade | RDB
 	MayUseClient     = Command
 	MayCallFunctions = Wake
+	MayResume        = Upgrade
 )
 
 // FCALL stands in a rule for redis.call and redis.pcall with that command, or with FCALL_RO.
@@ -66,11 +67,15 @@ type Rule struct {
 func Rules() []Rule {
 	return []Rule{
 		{strings.Fields("module.now redis.date.now"), MayReadTime},
-		{strings.Fields("redis.call redis.pcall redis.int64.call redis.int64.pcall redis.acl_check_cmd redis.protect redis.caller timer.*"),
-			MayUseKeys},
+		{strings.Fields("redis.call redis.pcall redis.int64.call redis.int64.pcall timer.*"), MayUseKeys},
+		{strings.Fields("redis.json.get redis.json.query redis.json.set redis.json.merge redis.json.numincrby redis.json.arrappend " +
+			"redis.json.arrinsert redis.json.arrpop"), MayUseKeys},
+		{strings.Fields("redis.acl_check_cmd redis.caller redis.protect redis.rollback redis.setresp redis.set_repl redis.breakpoint " +
+			"redis.debug redis.crypto.random_bytes"), MayUseKeys},
 		{strings.Fields("Type.* module.notify module.replicate module.db module.user module.from_primary"), MayUseKeys},
 		{strings.Fields("module.block module.woken module.forward module.protocol module.charge"), MayUseClient},
 		{[]string{FCALL}, MayCallFunctions},
+		{[]string{"module.resume"}, MayResume},
 	}
 }
 

@@ -34,6 +34,8 @@ type Host interface {
 	// Caller returns the call that began the run, or nil outside of one. byClient is false for a trigger or job.
 	Caller() (call *command.Ctx, byClient bool)
 	AllowsOOM() bool
+	// MayAwait reports whether the run can be rolled back and retried, and the server will meet that need meanwhile.
+	MayAwait(a engine.Await) bool
 	// CountHeld charges the run for the memory of its writes.
 	CountHeld()
 	Parameter(name, initial string) string
@@ -74,6 +76,8 @@ type API struct {
 	Indexes vectors.Indexes
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
 	Fits func(total, more int64) bool
+	// ReplicatesCommands reports whether a replica needs the commands of module.replicate. It may be nil.
+	ReplicatesCommands func() bool
 
 	host  Host
 	run   Run

@@ -22,7 +22,7 @@ type blocking struct {
 
 // block is module.block(seconds [, {retry_at=, on_timeout=}]).
 func (hs *API) block(c *lua.Call) int {
-	f, wait := hs.run.Frames.Command(c), math.Ceil(c.CheckNumber(1)*1000)
+	f, wait := hs.CommandFrame(c, "module.block"), math.Ceil(c.CheckNumber(1)*1000)
 	switch {
 	case !f.Cmd.Blocking:
 		c.Errorf("module.block needs a command with the flag 'blocking'")
@@ -47,7 +47,7 @@ func (hs *API) block(c *lua.Call) int {
 
 // woken is module.woken().
 func (hs *API) woken(c *lua.Call) int {
-	hs.run.Frames.Command(c)
+	hs.CommandFrame(c, "module.woken")
 	caller, _ := hs.host.Caller()
 	return hs.returnInput(c, "module.woken", lua.Bool(caller.Mode&command.Rerun != 0))
 }

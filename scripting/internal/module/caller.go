@@ -6,24 +6,18 @@ import "github.com/evald/evald/scripting/lua"
 
 // DB is module.db().
 func (hs *API) DB(c *lua.Call) int {
-	hs.requireCaller(c)
+	hs.keyFrame(c, "module.db")
 	return hs.returnInput(c, "module.db", lua.Int(hs.run.Ctx.DB.Index()))
 }
 
 // User is module.user().
 func (hs *API) User(c *lua.Call) int {
-	hs.requireCaller(c)
+	hs.keyFrame(c, "module.user")
 	name := lua.Nil
 	if client, ok := hs.run.Ctx.Client.(interface{ UserName() string }); ok {
 		name = c.NewText(client.UserName())
 	}
 	return hs.returnInput(c, "module.user", name)
-}
-
-func (hs *API) requireCaller(c *lua.Call) {
-	if caller, _ := hs.host.Caller(); caller == nil || hs.run.Ctx.DB == nil || hs.host.Loading() != nil {
-		c.Errorf("there is no caller here: only commands, functions, triggers and timers have one")
-	}
 }
 
 // returnInput returns v, or in a replay the recorded value.

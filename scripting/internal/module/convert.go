@@ -1,14 +1,16 @@
 package module
 
-// Converting the stored values of a type to its version, in the background. Nothing of it is stored: each leader scans the keys
-// once for every declaration with an upgrade callback.
+// Converting the stored values of a type to its version, in the background. Each leader scans the keys once for every declaration with an
+// upgrade callback, and takes each old value through one step (upgrade.go). The engine lists those that need more.
 
 import (
 	"bytes"
 	"fmt"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/storeformat"
 	"github.com/evald/evald/internal/wire/quote"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -20,27 +22,25 @@ type conversion struct {
 	foundIn int
 	ended   bool
 
-	scanned, converted, failed int
-	lastError                  string
+	scanned, converted, failed, steps int
+	lastError                         string
+
+	cursors  map[engine.ModuleRef]uint64 // of the scans for stale rows. A new leader scans from the beginning
+	failures map[engine.ModuleRef]string // the error replies for large values, so that no call converts them again
+}
+
+func (p *conversion) setCursor(ref engine.ModuleRef, cursor uint64) {
+	if p.cursors == nil {
+		p.cursors = map[engine.ModuleRef]uint64{}
+	}
+	p.cursors[ref] = cursor
 }
 
 // convertScan is the number of steps that NextOld scans.
 const convertScan = 64
 
-// Converting reports whether old values may be left.
-func (t *Type) Converting() bool { return !t.upgrade.IsNil() && !t.conversion.ended }
-
-func (t *Type) conversionState() string {
-	switch {
-	case t.upgrade.IsNil():
-		return "none"
-	case t.Converting():
-		return "running"
-	case t.conversion.failed > 0:
-		return "failed"
-	}
-	return "done"
-}
+// Scanning reports whether old values may be left that no step has found.
+func (t *Type) Scanning() bool { return !t.upgrade.IsNil() && !t.conversion.ended }
 
 // TypeInfo has the fields of scripting.TypeInfo.
 type TypeInfo struct {
@@ -49,20 +49,55 @@ type TypeInfo struct {
 	RDBVersion, RDBNewest      int
 	Conversion                 string
 	Scanned, Converted, Failed int
+	Unfinished, Steps          int
+	RowsLeft                   int
 	LastError                  string
 }
 
 // Info describes a type of that library.
-func (t *Type) Info(library string) TypeInfo {
+func (hs *API) Info(t *Type, library string) TypeInfo {
 	p := &t.conversion
-	saves, loads := -1, -1
+	info := TypeInfo{Name: t.Name, Library: library, Version: t.Version, Unreadable: t.unreadable, RDBVersion: -1, RDBNewest: -1,
+		Scanned: p.scanned, Converted: p.converted, Failed: p.failed, Steps: p.steps, LastError: p.lastError}
 	if has, _ := t.RDB(); has {
-		saves, loads = t.rdbVersion, t.rdbNewest
+		info.RDBVersion, info.RDBNewest = t.rdbVersion, t.rdbNewest
 	}
-	return TypeInfo{t.Name, library, t.Version, t.unreadable, saves, loads, t.conversionState(), p.scanned, p.converted, p.failed, p.lastError}
+	running := t.Scanning()
+	for m := range hs.ks.Converting {
+		if string(m.TypeName()) != t.Name {
+			continue
+		}
+		info.Unfinished, running = info.Unfinished+1, running || hs.WillConvert(&m, engine.NeedsIndexes)
+		for _, table := range t.tables {
+			rows, _ := table.staleRows(&m, false)
+			info.RowsLeft += rows
+		}
+	}
+	switch {
+	case running:
+		info.Conversion = "running"
+	case p.failed+info.Unfinished > 0:
+		info.Conversion = "failed"
+	case t.upgrade.IsNil():
+		info.Conversion = "none"
+	default:
+		info.Conversion = "done"
+	}
+	return info
 }
 
-// NextOld looks for a value to convert among a few keys. db is nil if it has found none.
+// NextUnfinished returns a value whose conversion can continue, or the zero ModuleRef.
+func (hs *API) NextUnfinished() (ref engine.ModuleRef) {
+	hs.ks.Converting(func(m engine.ModuleValue) bool {
+		if hs.WillConvert(&m, engine.NeedsIndexes) {
+			ref = m.Ref()
+		}
+		return ref == engine.ModuleRef{}
+	})
+	return ref
+}
+
+// NextOld looks for a value to convert among a few keys. db is nil if it has found none. It returns the same key until SkipOld.
 func (hs *API) NextOld(t *Type) (db *engine.DB, key []byte) {
 	ks, p := hs.ks, &t.conversion
 	for i := 0; i < convertScan && len(p.found) == 0 && p.db < ks.Databases(); i++ {
@@ -80,35 +115,71 @@ func (hs *API) NextOld(t *Type) (db *engine.DB, key []byte) {
 		p.ended = p.db >= ks.Databases()
 		return nil, nil
 	}
-	key, p.found = p.found[0], p.found[1:]
-	return ks.DB(p.foundIn), key
+	return ks.DB(p.foundIn), p.found[0]
 }
 
-// Convert opens a value for writing, which runs the upgrade callback. The host has begun a run.
-func (hs *API) Convert(t *Type, db *engine.DB, key []byte) *lua.Error {
-	return hs.callWithKey("upgrade", db, key, func(c *lua.Call) int { return hs.openValue(c, t, false) })
+// SkipOld follows the step for a result of NextOld.
+func (t *Type) SkipOld() { t.conversion.found = t.conversion.found[1:] }
+
+// A Step is one step of a value's conversion.
+type Step struct {
+	Type *Type
+	DB   *engine.DB
+	Key  []byte
+
+	// Bytes is the size of the value if the step calls upgrade. Otherwise it is 0, and the step is short.
+	Bytes int
+	large engine.ModuleRef
 }
 
-// callWithKey calls body with a key as its argument, in a frame that may write that key.
-func (hs *API) callWithKey(callback string, db *engine.DB, key []byte, body func(*lua.Call) int) *lua.Error {
-	f := hs.run.Frames.Push()
-	f.inScript, f.keys = true, append(f.keys, frameKey{name: key, db: db, writable: true})
-	hs.state.Hold()
-	native := hs.state.NewNative(callback, body)
-	name := hs.state.NewString(key)
-	hs.state.Lift()
-	return hs.state.CallFunction(native, func(*lua.Call) { hs.CheckUnit(f) }, name)
+// NewStep returns the next step for a key, and false if its value needs none.
+func (hs *API) NewStep(db *engine.DB, key []byte) (s Step, ok bool) {
+	m := db.AnyModule(key)
+	if !m.Exists() {
+		return s, false
+	}
+	s = Step{Type: hs.Layouts.types[string(m.TypeName())], DB: db, Key: key}
+	_, converting := m.Conversion()
+	if s.Type == nil || m.Version() > s.Type.Version || s.Type.upgraded(&m) && !converting || s.Type.conversion.failures[m.Ref()] != "" {
+		return s, false
+	}
+	if !s.Type.upgraded(&m) {
+		s.Bytes = m.Size()
+	}
+	if converting || m.Size() > largeValue {
+		s.large = m.Ref()
+	}
+	return s, true
 }
 
-// Converted records the result of Convert. A timeout ends the conversion of the type.
-func (hs *API) Converted(t *Type, key []byte, err error, timedOut bool) {
-	p := &t.conversion
+// Convert takes the step. The host has begun a run, and passes its result to Converted.
+func (hs *API) Convert(s Step) *lua.Error {
+	return hs.callWithKey(callback.Upgrade, s.DB, s.Key, func(c *lua.Call, f *Frame) {
+		h, _ := hs.lookUp(c, f, s.Type) // NewStep has seen it
+		hs.requireRows(c, h)
+		hs.requireConvertible(c, h)
+		hs.convert(c, h, s.large != engine.ModuleRef{} && hs.ks.RequireFormat(storeformat.V14) == nil)
+	})
+}
+
+// Converted records the result of Convert. A timeout ends the scan for the type's values.
+func (hs *API) Converted(s Step, err error, timedOut bool) {
+	t, p := s.Type, &s.Type.conversion
+	p.steps++
 	if err == nil {
-		p.converted++
+		if m := s.DB.AnyModule(s.Key); !m.NeedsUpkeep(0) {
+			p.converted++
+		}
 		return
 	}
 	p.failed++
-	p.lastError, p.ended = fmt.Sprintf("key %s: %.200s", quote.Append(nil, key[:min(len(key), 100)]), err), timedOut
+	p.lastError, p.ended = fmt.Sprintf("key %s: %.200s", quote.Append(nil, s.Key[:min(len(s.Key), 100)]), err), p.ended || timedOut
+	if s.large != (engine.ModuleRef{}) {
+		if p.failures == nil {
+			p.failures = map[engine.ModuleRef]string{}
+		}
+		p.failures[s.large] = fmt.Sprintf("%.1000s (the conversion of this value has failed: deploy a correction)", err)
+	}
 	if p.failed == 1 || timedOut {
 		hs.host.Warn("Type " + t.Name + " cannot convert a stored value, see INFO modules: " + p.lastError)
 	}

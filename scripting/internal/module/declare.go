@@ -67,12 +67,13 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "add_floats", Fn: addFloats},
 		{Name: "regex", Fn: hs.regex},
 		{Name: "replicate", Fn: hs.replicate},
+		{Name: "resume", Fn: hs.resume},
 		{Name: "block", Fn: hs.block},
 		{Name: "woken", Fn: hs.woken},
 		{Name: "notify", Fn: hs.notify},
 		{Name: "now", Fn: hs.now},
 		{Name: "from_primary", Fn: hs.fromPrimary},
-		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.run.Frames.Command(c).Proto)) }},
+		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.CommandFrame(c, "module.protocol").Proto)) }},
 	}))
 	markFunctions(api)
 	for _, f := range more {
@@ -152,6 +153,9 @@ func (m *Module) Type(name string) *Type {
 	}
 	return nil
 }
+
+// Wakes reports whether a type of the module has a wake callback. m may be nil.
+func (m *Module) Wakes() bool { return m != nil && slices.ContainsFunc(m.Types, (*Type).Wakes) }
 
 // RDB reports whether the type has RDB callbacks, and whether copy is among them.
 func (t *Type) RDB() (has, copies bool) { return !t.load.IsNil(), !t.copy.IsNil() }

@@ -6,6 +6,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -29,6 +30,8 @@ type Frame struct {
 type frameCall struct {
 	Cmd        *Command      // noCommand in an RDB callback and with inScript
 	inScript   bool          // it belongs to a function, trigger or job
+	kind       callback.Kind // Wake, Upgrade or RDB while that callback runs, and otherwise 0
+	upkeep     bool          // the server has begun the run, for one value
 	Scattered  bool          // every shard runs this call, and the replies are merged
 	Parts      []reply.Value // those replies, if only their merge remains
 	spec       *command.Spec // with argv, the call whose permissions apply; nil in a trigger or job
@@ -36,9 +39,12 @@ type frameCall struct {
 	Proto      int
 	undeclared map[keyInDB]*frameKey
 	opened     int
+	firstTouch int            // with inScript: the touches of the unit before the frame
 	unsettled  int            // bytes written since the limits were checked
 	grown      int64          // net bytes added by resizing, with those of the calling commands and of finished inner ones
 	budget     command.Budget // of module.charge; zero until its first call
+	effects    *effects       // nil until a frame with inScript calls module.replicate
+	resume     []byte         // the cursor of module.resume, or nil
 }
 
 // Command is what a frame knows about the command that it runs.
@@ -123,12 +129,3 @@ func (u *Frames) Pop(kept bool) {
 
 // InCommand reports whether the innermost running code is a module's command.
 func (u *Frames) InCommand() bool { return u.Top != nil && !u.Top.inScript }
-
-// Command returns the frame of the running module command, or raises an error.
-func (u *Frames) Command(c *lua.Call) *Frame {
-	f := u.Top
-	if f == nil || f.Cmd.Signature == nil {
-		c.Errorf("this function can only be called inside a module's command")
-	}
-	return f
-}

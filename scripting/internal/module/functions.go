@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
@@ -22,7 +23,7 @@ func (hs *API) check(c *lua.Call) int {
 
 // charge is module.charge(bytes [, input]).
 func (hs *API) charge(c *lua.Call) int {
-	f := hs.run.Frames.Command(c)
+	f := hs.CommandFrame(c, "module.charge")
 	size := func(i int) int {
 		n := c.CheckNumber(i)
 		if !(n >= 0) {
@@ -54,7 +55,11 @@ func (hs *API) spend(c *lua.Call, f *Frame, bytes, input int) {
 
 // now is module.now(). Unlike TIME, it needs no permission.
 func (hs *API) now(c *lua.Call) int {
-	hs.keyFrame(c)
+	if f := hs.run.Frames.Top; f == nil || f.Cmd.Signature == nil {
+		if kind := hs.Kind(); kind&callback.MayReadTime == 0 {
+			c.Errorf("%s", callback.Refusal("module.now", kind, callback.MayReadTime))
+		}
+	}
 	if hs.host.Taping() {
 		return c.Return1(hs.host.Tape(c, "module.now", hs.time))
 	}
@@ -65,7 +70,7 @@ func (hs *API) time() lua.Value { return lua.Int(int(hs.ks.ShowMillis())) }
 
 // fromPrimary is module.from_primary().
 func (hs *API) fromPrimary(c *lua.Call) int {
-	hs.keyFrame(c)
+	hs.keyFrame(c, "module.from_primary")
 	replaying := func() lua.Value { return lua.Bool(hs.ks.Replaying) }
 	if hs.host.Taping() {
 		return c.Return1(hs.host.Tape(c, "module.from_primary", replaying))
@@ -75,7 +80,7 @@ func (hs *API) fromPrimary(c *lua.Call) int {
 
 // notify is module.notify(event, key).
 func (hs *API) notify(c *lua.Call) int {
-	f := hs.keyFrame(c)
+	f := hs.keyFrame(c, "module.notify")
 	event, key := c.CheckString(1), hs.key(c, f, 2)
 	hs.requireWritableKey(c, f, key)
 	if hs.ks.Events().Selected&engine.EventModule != 0 {

@@ -50,31 +50,6 @@ func newValueAccess() *valueAccess {
 	}
 }
 
-// keyFrame returns the frame in which keys are opened. A function, trigger or job gets one at its first use.
-func (hs *API) keyFrame(c *lua.Call) *Frame {
-	if f := hs.run.Frames.Top; f != nil && f.Cmd.Signature != nil {
-		return f
-	}
-	return hs.scriptFrame(c)
-}
-
-func (hs *API) scriptFrame(c *lua.Call) *Frame {
-	u := hs.run.Frames
-	if u.Top == nil && hs.host.Loading() == nil {
-		if caller, byClient := hs.host.Caller(); caller != nil {
-			f := u.Push()
-			f.inScript = true
-			if byClient {
-				f.spec, f.argv = caller.Spec, caller.Args
-			}
-		}
-	}
-	if u.Top == nil || !u.Top.inScript {
-		c.Errorf("keys can only be opened by a command, function, trigger or timer")
-	}
-	return u.Top
-}
-
 // key returns the key that argument i names, or raises an error. Of a key that was declared twice, it prefers a writable use.
 func (hs *API) key(c *lua.Call, f *Frame, i int) *frameKey {
 	if len(f.keys) == 1 && lua.Same(f.keys[0].text, c.Arg(i)) {

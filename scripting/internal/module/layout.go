@@ -26,6 +26,7 @@ type Layouts struct {
 	// See layout_moved.go.
 	types    map[string]*Type
 	fixed    map[string]bool
+	upkeep   bool                              // a type has wake or upgrade
 	versions map[rdb.TypeVersion]versionLayout // derived from rows and types
 	encoded  rdb.Layouts                       // the same; nil: both are out of date
 }
@@ -240,6 +241,9 @@ func (hs *API) checkLayout(t, old *Type, known layouts) error {
 			"Add new fields at the end, or raise the version and convert the values in upgrade",
 			t.Name, t.Version, strings.Join(stored, ", "), strings.Join(fields, ", ")))
 	}
+	if err := hs.checkUnfinished(t); err != nil {
+		return err
+	}
 	unchanged := old != nil && old.Version == t.Version && old.upgrade.IsNil()
 	if !t.upgrade.IsNil() || unchanged || len(known) == 0 {
 		return nil
@@ -248,6 +252,18 @@ func (hs *API) checkLayout(t, old *Type, known layouts) error {
 	if old != nil && old.Version < t.Version || oldest < t.Version && hs.mayHaveValues(t, 0, t.Version-1) {
 		return command.Error(fmt.Sprintf("ERR Type %s has version %d but no upgrade callback, so it could not read values of version %d",
 			t.Name, t.Version, oldest))
+	}
+	return nil
+}
+
+// checkUnfinished refuses a declaration that could not finish the upgrade of a value.
+func (hs *API) checkUnfinished(t *Type) error {
+	for m := range hs.ks.Converting {
+		state, _ := m.Conversion()
+		if state.Resumes && string(m.TypeName()) == t.Name && (t.Version > m.Version() || t.Version == m.Version() && t.upgrade.IsNil()) {
+			return command.Error(fmt.Sprintf("ERR Type %s has a value whose upgrade to version %d is unfinished. "+
+				"Keep that version and its upgrade callback until INFO modules shows that the conversion is done", t.Name, m.Version()))
+		}
 	}
 	return nil
 }

@@ -39,7 +39,10 @@ const (
 
 // Declare tells the types of the loaded libraries. fixed has the names of those that no primary can replace.
 func (s *Layouts) Declare(types map[string]*Type, fixed map[string]bool) {
-	s.types, s.fixed, s.encoded = types, fixed, nil
+	s.types, s.fixed, s.encoded, s.upkeep = types, fixed, nil, false
+	for _, t := range types {
+		s.upkeep = s.upkeep || t.Wakes() || !t.upgrade.IsNil()
+	}
 }
 
 // Known implements engine.ModuleLayouts.
@@ -90,7 +93,7 @@ func (hs *API) Check(m *engine.ModuleValue, encoded []byte) error {
 			return command.Error("ERR " + printable.Escape(err.Error()))
 		}
 	}
-	if t != nil && written.Version <= t.Version {
+	if t != nil {
 		return t.checkRows(m)
 	}
 	return nil
@@ -172,9 +175,12 @@ func (hs *API) Remember(written rdb.TypeVersion, encoded []byte) {
 func (t *Type) checkRows(m *engine.ModuleValue) error {
 	for _, declared := range t.tables {
 		ours, theirs := declared.schema, m.Map(declared.id).Schema()
+		if theirs == nil || bytes.HasPrefix(theirs, ours) || m.Version() > t.Version {
+			continue
+		}
+		_, converting := m.Conversion()
 		switch {
-		case theirs == nil || bytes.HasPrefix(theirs, ours):
-		case m.Version() < t.Version && theirs.Type(theirs.Key()) == ours.Type(ours.Key()):
+		case (m.Version() < t.Version || converting) && theirs.Type(theirs.Key()) == ours.Type(ours.Key()):
 		case !sameOrder(ours, theirs):
 			return command.Error(fmt.Sprintf("ERR the value would be misread: its table %s has %s, but type %s declares %s. %s",
 				declared.name, declared.describe(theirs), t.Name, declared.describe(ours), layoutAdvice))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
@@ -209,10 +210,20 @@ func (hs *API) mapAt(c *lua.Call) int {
 	return c.Return2(key, value)
 }
 
-// A span is n entries of an index, from a rank on. A map has only index 0.
+// A span is n entries of an index, from a rank on.
 type span struct {
-	index, rank, n   int
+	index            *table.Index // nil in a map, and for a table's rows in any order
+	rank, n          int
 	down, withValues bool // without withValues, a walk of a table may leave them out
+}
+
+// walk calls f for the entries of x from a rank on.
+func (s span) walk(x engine.ModuleMap, rank int, f func(key, value []byte) bool) {
+	if s.index == nil {
+		x.Walk(rank, s.down, f)
+	} else {
+		x.WalkIndex(*s.index, rank, s.down, s.withValues, f)
+	}
 }
 
 // rankSpan returns the entries between two ranks of Lua, of a map with n entries. With reverse, rank 1 is the last entry.
@@ -316,7 +327,7 @@ func (hs *API) walkIndex(c *lua.Call, m *mapHandle, s span, f func(i int, key, v
 		x := hs.liveMap(c, m)
 		size = 0
 		hs.state.Hold()
-		x.WalkIndex(s.index, s.at(done), s.down, s.withValues, func(k, v []byte) bool {
+		s.walk(x, s.at(done), func(k, v []byte) bool {
 			f(done, k, v)
 			done++
 			size += len(k) + len(v) + 2*bytesPerStep
@@ -339,7 +350,7 @@ func (hs *API) mapDeleteRange(c *lua.Call) int {
 func (hs *API) deleteSpan(c *lua.Call, m *mapHandle, s span) (n int) {
 	for ; n < s.n; n++ {
 		key, found := hs.scratch.row, false
-		hs.liveMap(c, m).WalkIndex(s.index, s.rank, false, false, func(k, _ []byte) bool {
+		s.walk(hs.liveMap(c, m), s.rank, func(k, _ []byte) bool {
 			key, found = append(key[:0], k...), true
 			return false
 		})

@@ -42,11 +42,11 @@ func (w Printer) Print(v lua.Value) bool {
 		}
 	case *tableHandle:
 		if m := w.peek(h.value); m != nil {
-			w.rows(m.Map(h.id), 0)
+			w.rows(m.Map(h.id), span{})
 		}
 	case *indexHandle:
 		if m := w.peek(h.value); m != nil {
-			w.rows(m.Map(h.id), h.number)
+			w.rows(m.Map(h.id), span{index: h.order(), withValues: true})
 		}
 	case *Slice:
 		w.Text(fmt.Sprintf("<slice of %d rows>", h.rows))
@@ -110,10 +110,10 @@ func (w Printer) moduleValue(t *Type, m *engine.ModuleValue) {
 		switch table := slices.IndexFunc(t.tables, func(t *tableType) bool { return t.id == id }); {
 		case table >= 0:
 			w.Text("; " + t.tables[table].name + ": ")
-			w.rows(x, 0)
+			w.rows(x, span{})
 		case id.IsTable():
 			w.Text("; an undeclared table: ")
-			w.rows(x, 0)
+			w.rows(x, span{})
 		case id == 0:
 			w.Text("; terms:")
 			m.Terms(func(term []byte) bool {
@@ -172,10 +172,10 @@ func (w Printer) mapEntries(x engine.ModuleMap) {
 	w.Text("}")
 }
 
-func (w Printer) rows(x engine.ModuleMap, index int) {
+func (w Printer) rows(x engine.ModuleMap, order span) {
 	w.Text(fmt.Sprintf("%d rows {", x.Len()))
 	separator := ""
-	x.WalkIndex(index, 0, false, true, func(key, row []byte) bool {
+	order.walk(x, 0, func(key, row []byte) bool {
 		r := table.Read(key, row)
 		for column := range r.Columns() {
 			w.Text(separator)

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -44,6 +45,7 @@ func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec 
 // run calls body with a handle that has a type but no value yet.
 func (k *luaCodec) run(size int, yield func(bytes int), body func(hs *API, c *lua.Call, h *valueHandle)) error {
 	return k.isolate(size, yield, func(hs *API, c *lua.Call, t *Type) {
+		hs.run.Frames.Top.kind = callback.RDB
 		h := hs.newValueHandle(hs.run.Frames.Top)
 		h.setType(t)
 		body(hs, c, h)
@@ -89,7 +91,7 @@ func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 func (k *luaCodec) write(m *engine.ModuleValue, out *rdb.Writer, yield func(bytes int)) error {
 	return k.run(max(valueBytes(m), m.Size()), yield, func(hs *API, c *lua.Call, h *valueHandle) {
 		h.m, h.writable = *m, false
-		hs.upgrade(c, h)
+		hs.bringUpToDate(c, h)
 		out.BeginModule(k.typeName, h.typ.rdbVersion)
 		key, settled := m.Key(), 0
 		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
@@ -102,7 +104,7 @@ func (k *luaCodec) write(m *engine.ModuleValue, out *rdb.Writer, yield func(byte
 func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
 	err := k.run(valueBytes(m), noYield, func(hs *API, c *lua.Call, h *valueHandle) {
 		h.m, h.writable = *m, true
-		hs.upgrade(c, h)
+		hs.bringUpToDate(c, h)
 		key := lua.Nil
 		if restoredAs != nil {
 			key = c.NewString(restoredAs)

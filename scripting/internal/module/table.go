@@ -3,14 +3,13 @@ package module
 // The methods of a value's tables, and the conversion of their cells. value.go has the rule that they follow.
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/table"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -202,7 +201,7 @@ func (hs *API) tableSet(c *lua.Call) int {
 		}
 	}
 	key := hs.checkRowKey(c, t, schema.Key()+2)
-	if m := hs.live(c, t.value); m.Version() == t.value.typ.Version {
+	if m := hs.live(c, t.value); t.value.frame.kind != callback.Upgrade {
 		old, _ := m.Map(t.id).Get(key)
 		row = table.KeepLaterColumns(row, old)
 	}
@@ -248,7 +247,11 @@ func (hs *API) tableKeys(c *lua.Call) int {
 	n := hs.liveMap(c, &t.mapHandle).Len()
 	keys := c.NewTable(min(n, listRoom), 0)
 	c.Push(lua.TableValue(keys)) // it counts as live memory
-	hs.walkIndex(c, &t.mapHandle, span{n: n}, func(i int, key, _ []byte) { keys.SetInt(hs.state, i+1, hs.keyValue(c, t.typ, key)) })
+	s := span{n: n}
+	if first := &t.typ.orders[0]; t.value.frame.kind != callback.Upgrade && hs.liveMap(c, &t.mapHandle).Complete(*first) {
+		s.index = first // it spares the lookup of each row
+	}
+	hs.walkIndex(c, &t.mapHandle, s, func(i int, key, _ []byte) { keys.SetInt(hs.state, i+1, hs.keyValue(c, t.typ, key)) })
 	return 1
 }
 
@@ -283,34 +286,4 @@ func (hs *API) tableScan(c *lua.Call) int {
 	next := page.Table().GetInt(last)
 	page.Table().SetInt(hs.state, last, lua.Nil)
 	return c.Return2(next, page)
-}
-
-// conformRows follows the callback upgrade. It gives the rows that the callback has not set the declared indexes.
-func (hs *API) conformRows(c *lua.Call, h *valueHandle) {
-	for _, t := range h.typ.tables {
-		m := &mapHandle{h, t.id}
-		var old [][]byte
-		hs.walkIndex(c, m, span{n: hs.liveMap(c, m).Len(), withValues: true}, func(_ int, key, row []byte) {
-			if !bytes.HasPrefix(row, t.schema) {
-				old = append(old, bytes.Clone(key))
-			}
-		})
-		for _, key := range old {
-			stored, _ := hs.liveMap(c, m).Get(key)
-			r, row := table.Read(key, stored), append(hs.scratch.row[:0], t.schema...)
-			for column := range t.columns {
-				typ, cell := t.cell(&r, column)
-				if typ != t.schema.Type(column) || r.Key() != t.schema.Key() {
-					hs.host.Abort(command.Error(fmt.Sprintf("ERR upgrade has left a row of table %s whose column %s has another type or place",
-						t.name, t.columns[column])))
-				}
-				if column != r.Key() {
-					row = typ.Append(row, cell)
-				}
-			}
-			hs.scratch.row = keptScratch(row)
-			hs.setRow(c, m, key, row)
-			c.Steps(8)
-		}
-	}
 }

@@ -21,6 +21,7 @@ type tableType struct {
 	columns []string
 	indexes []string // sorted
 	schema  table.Schema
+	orders  []table.Index // by number; a table without indexes has that of its key
 }
 
 const maxTables = 64
@@ -94,6 +95,9 @@ func (hs *API) declareTable(name string, d luaarg.Declaration) *tableType {
 		indexes = append(indexes, t.declareParts(d, index, declared.GetStr(index)))
 	}
 	t.schema = table.NewSchema(types, key, indexes)
+	for x, found := t.schema.Index(0); found; x, found = t.schema.Index(x.Number + 1) {
+		t.orders = append(t.orders, x)
+	}
 	return t
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/table"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -61,26 +62,32 @@ func checkIndex(c *lua.Call) *indexHandle {
 	return x
 }
 
-// liveIndex is liveMap for the table of an index.
+func (x *indexHandle) order() *table.Index { return &x.typ.orders[x.number] }
+
+// liveIndex is liveMap for the table of an index. If a conversion has yet to fill the index, it may draw steps and use the scratch memory.
 func (hs *API) liveIndex(c *lua.Call, x *indexHandle) engine.ModuleMap {
-	m := hs.live(c, x.value)
-	if m.Version() != x.value.typ.Version {
+	rows := hs.liveMap(c, &x.mapHandle)
+	if x.value.frame.kind == callback.Upgrade {
 		c.Errorf("the indexes are rebuilt after upgrade, which must use the keys of a table instead")
 	}
-	return m.Map(x.id)
+	if !rows.Complete(*x.order()) {
+		hs.finishConversion(c, x.value, engine.NeedsIndexes)
+		return hs.liveMap(c, &x.mapHandle)
+	}
+	return rows
 }
 
 // indexRank is index:rank(key).
 func (hs *API) indexRank(c *lua.Call) int {
 	x := checkIndex(c)
-	key := hs.checkRowKey(c, x.tableHandle, 2)
 	rows := hs.liveIndex(c, x)
+	key := hs.checkRowKey(c, x.tableHandle, 2)
 	row, found := rows.Get(key)
 	if !found {
 		return c.Return1(lua.Nil)
 	}
-	position, _ := table.AppendPosition(hs.scratch.row[:0], x.number, key, row)
-	rank, _ := rows.IndexRank(x.number, position)
+	position := x.typ.schema.AppendPosition(hs.scratch.row[:0], x.number, key, row)
+	rank, _ := rows.IndexRank(*x.order(), position)
 	hs.scratch.row = keptScratch(position)
 	c.Steps(len(position) / cellBytesPerStep)
 	return c.Return1(lua.Int(rank + 1))
@@ -96,6 +103,7 @@ func (hs *API) rowsBefore(c *lua.Call, orEqual bool) int {
 		c.ArgError(len(parts)+3, fmt.Sprintf("the index sorts by only %d columns, with the key", len(parts)+1))
 	}
 	hs.roomForCells(c)
+	rows := hs.liveIndex(c, x)
 	bound := hs.scratch.row[:0]
 	for i, part := range parts[:min(c.N()-1, len(parts))] {
 		column := int(part &^ table.Descending)
@@ -106,7 +114,7 @@ func (hs *API) rowsBefore(c *lua.Call, orEqual bool) int {
 		bound = append(bound, hs.checkRowKey(c, x.tableHandle, c.N())...)
 	}
 	hs.scratch.row = keptScratch(bound)
-	rows, size := hs.liveIndex(c, x), len(bound)
+	size := len(bound)
 	if orEqual && !exact { // the lowest bytes above all that begin with the bound
 		for len(bound) > 0 && bound[len(bound)-1] == 0xff {
 			bound = bound[:len(bound)-1]
@@ -116,7 +124,7 @@ func (hs *API) rowsBefore(c *lua.Call, orEqual bool) int {
 		}
 		bound[len(bound)-1]++
 	}
-	rank, found := rows.IndexRank(x.number, bound)
+	rank, found := rows.IndexRank(*x.order(), bound)
 	if orEqual && exact && found {
 		rank++
 	}
@@ -130,7 +138,7 @@ func (hs *API) indexAt(c *lua.Call) (n int) {
 	checkRowStack(c)
 	rows, size := hs.liveIndex(c, x), 0
 	hs.state.Hold()
-	rows.WalkIndex(x.number, fromStart(rank, rows.Len()), false, true, func(key, row []byte) bool {
+	rows.WalkIndex(*x.order(), fromStart(rank, rows.Len()), false, true, func(key, row []byte) bool {
 		n, size = hs.pushRow(c, x.typ, key, row, true), len(key)+len(row)
 		return false
 	})
@@ -146,6 +154,6 @@ func (hs *API) indexDelete(c *lua.Call) int {
 	x, first, last := checkIndex(c), checkRank(c, 2), checkRank(c, 3)
 	hs.mutable(c, x.value)
 	s := rankSpan(first, last, hs.liveIndex(c, x).Len(), false)
-	s.index = x.number
+	s.index = x.order()
 	return c.Return1(lua.Int(hs.deleteSpan(c, &x.mapHandle, s)))
 }

@@ -43,7 +43,7 @@ func (hs *API) indexSlice(c *lua.Call) int {
 	var room [table.MaxColumns]byte
 	columns := x.typ.checkColumns(c, 5, room[:0])
 	s := rankSpan(first, last, hs.liveIndex(c, x).Len(), c.Arg(4).Truthy())
-	s.index, s.withValues = x.number, len(columns) > 1 || int(columns[0]) != x.typ.schema.Key()
+	s.index, s.withValues = x.order(), len(columns) > 1 || int(columns[0]) != x.typ.schema.Key()
 	f, slice := x.value.frame, Slice{value: x.value, columns: len(columns)}
 	cells := f.sliced
 	hs.walkIndex(c, &x.mapHandle, s, func(_ int, key, row []byte) {

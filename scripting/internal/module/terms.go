@@ -97,7 +97,7 @@ func termQuery(c *lua.Call, t *Type) engine.TermQuery {
 
 // search is Type.search(query).
 func (hs *API) search(c *lua.Call, t *Type) int {
-	f, q := hs.keyFrame(c), termQuery(c, t)
+	f, q := hs.keyFrame(c, "Type.search"), termQuery(c, t)
 	return c.Return1(hs.host.Tape(c, t.Name+".search", func() lua.Value { return hs.find(c, f, q) }))
 }
 

@@ -10,7 +10,6 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/engine/datatype/vectors"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
@@ -97,8 +96,7 @@ func (hs *API) newValueHandle(f *Frame) *valueHandle {
 }
 
 // lookUp opens the key in argument 1. The error is engine.ErrWrongType.
-func (hs *API) lookUp(c *lua.Call, t *Type) (*valueHandle, error) {
-	f := hs.keyFrame(c)
+func (hs *API) lookUp(c *lua.Call, f *Frame, t *Type) (*valueHandle, error) {
 	k := hs.key(c, f, 1)
 	if k.value == nil {
 		k.value = hs.newValueHandle(f)
@@ -135,7 +133,11 @@ func (h *valueHandle) setType(t *Type) {
 
 // openValue is Type.open(key) if strict is set, else Type.find(key).
 func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
-	h, err := hs.lookUp(c, t)
+	name := "Type.find"
+	if strict {
+		name = "Type.open"
+	}
+	h, err := hs.lookUp(c, hs.keyFrame(c, name), t)
 	switch {
 	case err != nil && strict:
 		hs.host.Throw(c, err.Error())
@@ -144,47 +146,16 @@ func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
 	case !h.m.Exists():
 		return c.Return1(lua.Nil)
 	}
-	if len(t.tables) > 0 && h.m.Version() <= t.Version {
+	if len(t.tables) > 0 {
 		hs.requireRows(c, h)
 	}
-	if h.m.Version() != t.Version {
-		hs.upgrade(c, h)
+	if h.m.Version() != t.Version || h.m.NeedsUpkeep(hs.ks.Now()) {
+		hs.bringUpToDate(c, h)
 	}
 	if t.offsets.HasHashPart() {
 		hs.state.OpenView(h.self)
 	}
 	return c.Return1(h.self)
-}
-
-// upgrade converts a value of an older version: in place if it may be written, else in a copy.
-func (hs *API) upgrade(c *lua.Call, h *valueHandle) {
-	t, from, writable := h.typ, h.m.Version(), h.writable
-	if from == t.Version {
-		return
-	}
-	if from > t.Version || t.upgrade.IsNil() {
-		hs.host.Throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
-			from, t.Name, t.Version))
-	}
-	if !writable && h.key != nil && hs.makeWritable(c, h.frame, h.opened, false) == "" {
-		h.writable, writable = true, true
-	}
-	if !writable {
-		h.m, h.key, h.writable = *hs.live(c, h).Clone(), nil, true
-		size := valueBytes(&h.m)
-		c.Charge(size)
-		c.Steps(size / bytesPerStep)
-	}
-	hs.host.Use(t.library) // the type may be that of another library
-	// The module must not catch a failure and keep a half-converted value.
-	n := c.CallMulti(hs.state.Global("pcall"), t.upgrade, h.self, lua.Int(from))
-	if !c.Pushed(-n).Truthy() {
-		hs.host.Abort(command.Error(hs.host.ThrownText(c.Pushed(1 - n))))
-	}
-	c.Pop(n)
-	hs.conformRows(c, h)
-	hs.mutable(c, h).SetVersion(t.Version)
-	h.writable = writable
 }
 
 func valueBytes(m *engine.ModuleValue) (n int) {
@@ -199,7 +170,7 @@ func valueBytes(m *engine.ModuleValue) (n int) {
 
 // createValue is Type.create(key).
 func (hs *API) createValue(c *lua.Call, t *Type) int {
-	h, err := hs.lookUp(c, t)
+	h, err := hs.lookUp(c, hs.keyFrame(c, "Type.create"), t)
 	if err != nil {
 		hs.host.Throw(c, err.Error())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/reserved"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -37,24 +38,53 @@ func (hs *API) deadline(c *lua.Call) int {
 // Wakes reports whether the type has a wake callback.
 func (t *Type) Wakes() bool { return !t.wake.IsNil() }
 
-// Wake removes the deadline of a value, and runs the callback. If memory is full, it fails rather than let the value grow. The host has
+// quietWake is the size in bytes from which a value is not sent to a Redis replica if wake has changed only its deadline.
+const quietWake = 4 << 10
+
+// Wake removes the deadline of a value, and runs the callback. If memory is full, it fails rather than let the data grow. The host has
 // begun a run, which it rolls back after a failure.
 func (hs *API) Wake(t *Type, db *engine.DB, key []byte, full bool) *lua.Error {
-	return hs.callWithKey("wake", db, key, func(c *lua.Call) int {
-		h, err := hs.lookUp(c, t)
+	return hs.callWithKey(callback.Wake, db, key, func(c *lua.Call, f *Frame) {
+		h, err := hs.lookUp(c, f, t)
 		if err != nil || !h.m.Exists() { // the key has expired
-			return 0
+			return
 		}
-		size := h.m.Size()
-		hs.upgrade(c, h)
-		if at := hs.live(c, h).Deadline(); at != 0 && at <= hs.ks.Now() { // else upgrade has changed it
-			hs.mutable(c, h).SetDeadline(0)
-			c.Call1(t.wake, h.self, lua.Int(int(hs.ks.Now())), c.Arg(1))
+		own, size, others := h.m, h.m.Size(), int64(0)
+		if full {
+			others = hs.ks.UsedMemory() - int64(size)
 		}
+		hs.requireRows(c, h)
+		if !t.upgraded(&h.m) {
+			hs.finishConversion(c, h, engine.NeedsUpgrade)
+		}
+		if at := hs.live(c, h).Deadline(); at == 0 || at > hs.ks.Now() { // upgrade has changed it
+			return
+		}
+		f.firstTouch = hs.ks.UnitTouches()
+		_ = h.m.Refresh(t.Name) // so that the next change has a touch of the key
+		hs.mutable(c, h).SetDeadline(0)
+		c.Call1(t.wake, h.self, lua.Int(int(hs.ks.Now())), c.Arg(1))
+		hs.state.CloseViews()
+		exists := h.m.Refresh(t.Name) == nil && h.m.Exists()
 		// Moving an entry to another map can cost some bytes of structure. It adds no data, and a queue may need it to drain.
-		if full && h.m.Exists() && h.m.Size() > size && h.frame.grown > 0 {
-			hs.host.Throw(c, "OOM wake must not grow its value while used memory exceeds maxmemory")
+		// A deleted value still counts until the unit ends.
+		if full && (exists && h.m.Size() > size && f.grown > 0 ||
+			(*hs.run.Calls > 0 || f.opened > 1) && hs.ks.UsedMemory()-int64(own.Size()) > others) {
+			hs.host.Throw(c, "OOM wake must not add data while used memory exceeds maxmemory")
 		}
-		return 0
+		if exists && f.effects == nil && h.m.Size() >= quietWake && hs.replicatesCommands() && !hs.ks.ContentsChanged(h.m.Ref()) {
+			hs.sendNothing(h, f.firstTouch)
+		}
 	})
+}
+
+// callWithKey calls body with a key as its argument, in a frame that may write that key.
+func (hs *API) callWithKey(kind callback.Kind, db *engine.DB, key []byte, body func(*lua.Call, *Frame)) *lua.Error {
+	f := hs.run.Frames.Push()
+	f.inScript, f.upkeep, f.kind, f.keys = true, true, kind, append(f.keys, frameKey{name: key, db: db, writable: true})
+	hs.state.Hold()
+	native := hs.state.NewNative(kind.String(), func(c *lua.Call) int { body(c, f); return 0 })
+	name := hs.state.NewString(key)
+	hs.state.Lift()
+	return hs.state.CallFunction(native, func(*lua.Call) { hs.CheckUnit(f) }, name)
 }

@@ -9,7 +9,8 @@
 ---@field key fun(...: any): string encodes a tuple as a map's key that sorts as the tuple does
 ---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
----@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
+---@field replicate fun(command?: string, ...: any) names a command that repeats the changes of this call on a Redis replica
+---@field resume fun(cursor: number|string) makes the server call upgrade again, with this cursor
 ---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
 ---@field block fun(seconds: number, options?: redis.BlockOptions) runs the command again when one of its keys changes; 0: no timeout
 ---@field woken fun(): boolean whether the command has blocked before, and now runs again
@@ -72,7 +73,7 @@
 ---@field version? integer of the layout
 ---@field fields? string[] names, each with an optional type: 'count', 'label:string', 'id:int64'
 ---@field tables? table<string, redis.TableDescription> each is a field of the values
----@field upgrade? fun(value: redis.Value, from: integer) converts a value of an older version
+---@field upgrade? fun(value: redis.Value, from: integer, cursor: any) converts a value of an older version
 ---@field wake? fun(value: redis.Value, now: integer, key: string) runs once when the deadline of a value has come
 ---@field rdb? redis.RDB
 

@@ -40,6 +40,7 @@ type downstream struct {
 	behind       bool  // a replica could take more than it was given
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
+	furthest     int64 // the highest offset that a replica may have
 	writing      *snapshot
 	nextFile     chan tempFile // nil: none is being created
 	snapshots    sync.WaitGroup
@@ -240,7 +241,7 @@ func (d *downstream) resume(x *command.Ctx, offset int64) {
 func (d *downstream) start(offset int64) {
 	d.backlog, d.marks = &redisrepl.Backlog{ID: d.newStreamID(), Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
 	d.feed, d.encoder, d.pinged = d.KS.NewFeed(), redisrepl.NewEncoder(), d.Clock.Uptime
-	d.recordsFrom, d.patchesUntil, d.followers = noRecords, 0, followers{}
+	d.recordsFrom, d.patchesUntil, d.followers, d.furthest = noRecords, 0, followers{}, offset
 	d.CollectMessages(true)
 }
 
@@ -268,6 +269,7 @@ func (d *downstream) reset(why string, everyone bool) {
 func (r *Replicator) Forget(p *Replica) {
 	d := &r.down
 	d.all = slices.DeleteFunc(d.all, func(q *Replica) bool { return q == p })
+	d.furthest = max(d.furthest, p.sent)
 	d.behind = d.behind && len(d.all) > 0
 	if p.snapshot != nil {
 		go p.snapshot.file.Close() // which also stops its writer
@@ -290,7 +292,15 @@ func (d *downstream) capture() {
 	}
 	d.feed.Read(0)
 	d.encoder.NoProducers = strings.Contains(d.Config.Replication.ReplicaLacks, "xnack")
+	d.encoder.MaxWhole = 0
+	if len(d.all) == 0 { // no replica could resume after a value that overruns the backlog
+		d.encoder.MaxWhole = max(d.Config.Replication.BacklogSize, 1)
+	}
 	d.wholeKeys += d.encoder.Begin(d.feed)
+	if d.encoder.Incomplete {
+		d.reset("", false)
+		return
+	}
 	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
 		all := d.Libraries(attribute.Redis)
@@ -387,12 +397,13 @@ func (d *downstream) send() {
 	for _, p := range slices.Backward(d.all) { // serve may remove p
 		d.serve(p)
 		if p.stage >= syncing && !p.rdbOnly {
-			keep, d.used = min(keep, p.sent), now
+			keep, d.used, d.furthest = min(keep, p.sent), now, max(d.furthest, p.sent)
 		}
 	}
 	if b != nil {
 		b.Trim(keep)
-		if len(d.all) == 0 && cfg.BacklogTTL > 0 && (now-d.used)/1000 >= int64(cfg.BacklogTTL) {
+		expired := cfg.BacklogTTL > 0 && (now-d.used)/1000 >= int64(cfg.BacklogTTL)
+		if len(d.all) == 0 && (expired || b.Start > d.furthest) { // with the latter, every replica needs a full sync anyway
 			d.reset("", false)
 		}
 	}

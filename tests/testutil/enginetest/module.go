@@ -103,11 +103,12 @@ func (w *Workload) changeTable(x engine.ModuleMap) {
 		row := table.Integer.Append(slices.Clip(schema), table.Cell{Bits: w.rng.Uint64N(5)})
 		x.Set(key, table.String.Append(row, table.Cell{Bytes: bytes.Repeat(w.text(), w.rng.IntN(12))}))
 	}
-	for index := range 2 {
+	for number := range 2 {
 		var last []byte
+		index, _ := schema.Index(number)
 		n := 0
 		x.WalkIndex(index, 0, false, true, func(key, row []byte) bool {
-			position, _ := table.AppendPosition(nil, index, key, row)
+			position, _ := table.AppendPosition(nil, number, key, row)
 			if rank, found := x.IndexRank(index, position); !found || rank != n || bytes.Compare(last, position) >= 0 {
 				w.Fault("an index of a table is out of order")
 			}
