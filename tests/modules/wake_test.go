@@ -133,7 +133,7 @@ func TestWritesOfWakeFireTriggers(t *testing.T) {
 	wantCallbackErrors(t, s, "REFUSED")
 	c.play("LRANGE changes 0 -1 => [updateseen:task deleteseen:x]\nEXISTS seen:no => 0\nTASK.GET refused => [0 ]")
 
-	c.play("DEL refused => 1\nTASK.SET grows once SET new 1 => OK\nTASK.SET frees once DEL changes => OK\nCONFIG SET maxmemory 1 => OK")
+	c.play("DEL refused => 1\nTASK.SET grows once SETBIT new 9000 1 => OK\nTASK.SET frees once DEL changes => OK\nCONFIG SET maxmemory 1 => OK")
 	s.Advance(time.Millisecond)
 	wantCallbackErrors(t, s, "maxmemory")
 	c.play("EXISTS new => 0\nEXISTS changes => 0")
