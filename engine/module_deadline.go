@@ -1,7 +1,7 @@
 package engine
 
 // The deadline of a module value is a reserved entry of a map, and a value with one is always an object. The queue of deadlines names
-// object slots, like the index of terms, so RENAME, MOVE and SWAPDB need not change it. It is not stored, and neither are retries.
+// objects and not keys, so RENAME, MOVE and SWAPDB need not change it. It is not stored, and neither are retries.
 //
 // An object's time in the queue is later than its deadline after a failure. It is earlier after the deadline has moved to a later time,
 // which is frequent and so leaves the queue alone.
@@ -11,7 +11,6 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/engine/reserved"
 )
 
@@ -25,37 +24,31 @@ const (
 const postponeWake = 10
 
 type deadlineQueue struct {
-	keys     omap.Map            // moduleObject.due u64, slot u32
-	failures map[uint32]int      // by slot: wake-ups that have failed in a row
-	parked   map[uint32]struct{} // objects whose keys were idle when they were due: see slotindex.go
+	heap     timeHeap[*moduleObject] // by moduleObject.due
+	failures map[uint32]int          // by slot: wake-ups that have failed in a row
+	parked   map[uint32]struct{}     // objects whose keys were idle when they were due: see slotindex.go
 }
 
-func (o *moduleObject) queueKey() (key [12]byte) {
-	binary.BigEndian.PutUint64(key[:], uint64(o.due))
-	binary.BigEndian.PutUint32(key[8:], o.slot)
-	return key
-}
+func (o *moduleObject) index() int     { return int(o.queued) }
+func (o *moduleObject) setIndex(i int) { o.queued = uint32(i) }
 
 // schedule moves an attached object in the queue. 0 removes it.
 func (q *deadlineQueue) schedule(o *moduleObject, due int64) {
-	if key := o.queueKey(); o.due != 0 {
-		q.keys.Delete(key[:])
+	switch {
+	case o.due != 0 && due != 0:
+		q.heap.change(o.index(), o, due)
+	case o.due != 0:
+		q.heap.take(o.index())
+	case due != 0:
+		q.heap.put(o, due)
+	}
+	if o.due == Never {
 		delete(q.parked, o.slot)
 	}
-	o.due = due
-	if key := o.queueKey(); due != 0 {
-		q.keys.Set(key[:], nil)
-	} else {
+	if due == 0 {
 		delete(q.failures, o.slot)
 	}
-}
-
-func (q *deadlineQueue) first() (due int64, slot uint32) {
-	q.keys.Walk(0, false, func(key, _ []byte) bool {
-		due, slot = int64(binary.BigEndian.Uint64(key)), binary.BigEndian.Uint32(key[8:])
-		return false
-	})
-	return due, slot
+	o.due = due
 }
 
 func (o *moduleObject) setDeadline(at int64) {
@@ -109,12 +102,12 @@ func (m *ModuleValue) SetDeadline(at int64) {
 
 // Deadlines returns how many values have a deadline, and how many of them wait for a retry.
 func (ks *Keyspace) Deadlines() (all, failing int) {
-	return ks.objects.deadlines.keys.Len(), len(ks.objects.deadlines.failures)
+	return ks.objects.deadlines.heap.items.Len(), len(ks.objects.deadlines.failures)
 }
 
 // NextWake returns when WakeNext has work, in Unix ms, or 0. That can be before the first deadline.
 func (ks *Keyspace) NextWake() int64 {
-	if due, _ := ks.objects.deadlines.first(); due != Never {
+	if due := ks.objects.deadlines.heap.next(); due != Never {
 		return due
 	}
 	return 0
@@ -137,12 +130,11 @@ type Waker func(db *DB, key []byte, typeName string) WakeResult
 // notBefore is only postponed.
 func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake Waker) {
 	q := &ks.objects.deadlines
-	due, i := q.first()
-	if due == 0 || due > ks.now {
+	if due := q.heap.next(); due == 0 || due > ks.now {
 		return
 	}
-	slot := ks.objects.at(i)
-	o := slot.v.(*moduleObject)
+	o := q.heap.items.At(0).t
+	i, slot := o.slot, ks.objects.at(o.slot)
 	switch at := notBefore[string(o.header.name())]; {
 	case o.deadline > ks.now:
 		q.schedule(o, o.deadline)
@@ -216,8 +208,7 @@ func (q *deadlineQueue) check(t *objectTable) error {
 			continue
 		}
 		stored, _ := o.maps[reserved.Map].Get([]byte(reserved.DeadlineKey))
-		key := o.queueKey()
-		_, queued := q.keys.Get(key[:])
+		queued := o.index() < q.heap.items.Len() && *q.heap.items.At(o.index()) == timeItem[*moduleObject]{o.due, o}
 		if o.deadline != reserved.Deadline(stored) || queued != (o.deadline != 0) {
 			return errors.New("the deadline of a module value differs from its place in the queue")
 		}
@@ -229,7 +220,7 @@ func (q *deadlineQueue) check(t *objectTable) error {
 			n++
 		}
 	}
-	if n != q.keys.Len() {
+	if n != q.heap.items.Len() {
 		return errors.New("the queue of deadlines has a value that is gone")
 	}
 	return nil

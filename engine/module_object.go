@@ -53,9 +53,10 @@ type moduleObject struct {
 	longKeys bool         // a map has had a key above MaxShortMapKey
 
 	// Derived from reserved entries.
-	converting bool  // see Conversion
-	deadline   int64 // Unix ms, or 0
-	due        int64 // its time in the queue of deadlines; 0: not queued
+	converting bool   // see Conversion
+	queued     uint32 // its index in the queue of deadlines
+	deadline   int64  // Unix ms, or 0
+	due        int64  // its time in the queue of deadlines; 0: not queued
 	vectors    []vectorSet
 
 	revertMaps func() map[MapID]*table.Table // only in a Version: makes its maps, at their first use

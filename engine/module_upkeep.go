@@ -1,7 +1,7 @@
 package engine
 
 // The work that the server does on a large module value by itself, and the units that wait for it. module_deadline.go has the queue of
-// deadlines. Like that queue, the list of unfinished conversions is derived from reserved entries, and names object slots.
+// deadlines. Like that queue, the list of unfinished conversions is derived from reserved entries, and names no keys.
 
 import (
 	"encoding/binary"

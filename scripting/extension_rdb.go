@@ -39,7 +39,7 @@ type luaCodec struct {
 	bundle            func() Bundle
 	zones             *calendar.Active
 	compiles          *compileMode
-	now               func() int64 // Unix microseconds
+	now               func() int64 // see Options.Now
 	covered           *[]*library  // nil, or gets the library of each runtime, which then notes the lines that run
 	runtimes          sync.Pool
 	logged            atomic.Int64 // when a failure was last logged, in Unix seconds
@@ -49,8 +49,7 @@ type luaCodec struct {
 func (ms *modules) newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
 	zones *calendar.Active) engine.ModuleCodec {
 	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones, compiles: &ms.compiles}
-	k.now = func() int64 { return time.Now().UnixMicro() }
-	if ms.interpreter != nil && ms.opt.Now != nil {
+	if ms.interpreter != nil {
 		k.now = ms.opt.Now
 	}
 	codec := module.NewCodec(typeName, copies, k.run)
@@ -66,6 +65,13 @@ func (ms *modules) newCodec(library, typeName string, copies bool, sources map[s
 		return err
 	}
 	return codec
+}
+
+func (k *luaCodec) time() (micros int64) {
+	if k.now == nil {
+		return time.Now().UnixMicro()
+	}
+	return k.now()
 }
 
 // mayLog allows one message a second.
@@ -99,7 +105,7 @@ func (k *luaCodec) run(size int, yield func(bytes int), body func(*module.API, *
 		return errors.New("the library does not declare the type at every load")
 	}
 	r.SetCompile(k.compiles.get())
-	r.opt.KS.SetClock(k.now())
+	r.opt.KS.SetClock(k.time())
 	r.run.maxMemory, r.run.once = codecMemory+codecMemoryPerByte*int64(size), lib.keeps
 	// yield can raise an error of the Lua state that has called DUMP. This state must not catch it.
 	var raised any

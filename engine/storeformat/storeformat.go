@@ -17,7 +17,7 @@ const (
 	// V13 is the format of 0.8.0. Module values have tables (package table), and their maps have keys of any length.
 	V13 = 13
 	// V14 has the mark against eviction in a key's header row. It also says that all nodes mark every key that a script protects.
-	// It has the records of stamped call ids whose calls changed nothing.
+	// It has the records of stamped call ids whose calls changed nothing, and module values whose conversion is unfinished.
 	V14 = 14
 
 	// Minimum is the format that every member and shard must read. The first write raises an older store to it.
