@@ -100,7 +100,7 @@ func (u *unit) registration(call *syntax.Call) (callback *syntax.Function) {
 			u.report(call.Pos(), "arguments", "'timezone' needs a 'schedule'")
 		}
 	}
-	u.markUncalled(callback)
+	u.markRun(callback, u.uncalled)
 	return callback
 }
 
@@ -120,15 +120,15 @@ func (u *unit) option(name string, value syntax.Expr) {
 	}
 }
 
-// markUncalled notes the code that a callback runs. It has no caller who could pass keys.
-func (u *unit) markUncalled(f *syntax.Function) {
-	if f == nil || u.uncalled[f] {
+// markRun adds the code that a callback runs to a set. f may be nil.
+func (u *unit) markRun(f *syntax.Function, run map[syntax.Node]bool) {
+	if f == nil || run[f] {
 		return
 	}
 	syntax.Walk(f, func(n syntax.Node) bool {
-		u.uncalled[n] = true
+		run[n] = true
 		if call, ok := n.(*syntax.Call); ok {
-			u.markUncalled(u.function(call.Func))
+			u.markRun(u.function(call.Func), run)
 		}
 		return true
 	})

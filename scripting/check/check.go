@@ -54,6 +54,7 @@ func Rules() map[string]string {
 		"nil-field":       "fields that do not exist, where reading nil is no error",
 		guarded:           "errors that a feature test or pcall may keep from failing",
 		"extra-arguments": "arguments that a function ignores, and parameters that it never gets",
+		"order":           "parameters and variables that have the name of another argument or column than they receive",
 		"require":         "required libraries that do not exist",
 		"load":            "libraries that a server refuses to load",
 		"global":          "assignments to globals, which are read-only",
@@ -101,7 +102,7 @@ func Severity(rule string) string {
 // unless they find a hole in its permissions.
 func Advisory(rule string) bool {
 	return slices.Contains([]string{"unpack", "missing", "nil-element", "status", "no-return", "key-prefix", "nil-field", guarded,
-		"extra-arguments"}, rule)
+		"extra-arguments", "order"}, rule)
 }
 
 // Kind says how a source is run. It decides which names exist.
@@ -210,7 +211,7 @@ type unit struct {
 	origins   map[*syntax.Variable]origin
 	members   map[member][]syntax.Expr
 	named     map[any]bool         // keys and extensions that were reported, or need not be
-	uncalled  map[syntax.Node]bool // see markUncalled
+	uncalled  map[syntax.Node]bool // the code of triggers and jobs, which have no caller who could pass keys
 	asOwner   map[syntax.Node]bool // the code of callbacks with the flag run-as-owner
 	redundant map[syntax.Node]bool // see markRedundant
 	meant     map[string]bool      // variables whose names were probably misspelt elsewhere

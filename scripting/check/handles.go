@@ -6,39 +6,73 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
 )
 
 // handle is what an expression is known to be: a class of the stubs, or "".
 type handle struct {
-	class    string
-	declared *syntax.Table // of a Type or Value: the argument of module.type; of a Table: its part of that
-	stored   bool          // it is part of a key's value, and no scratch space
+	class  string
+	stored bool // it is part of a key's value, and no scratch space
+	declaration
 }
 
-// handleFinder follows handles through constants, and into and out of the functions of the source.
+// declaration has as much as is known of where a handle is declared.
+type declaration struct {
+	typ   *static.Type  // of a Type, Value, Table or Index
+	table *static.Table // of a Table or Index
+	index *static.Index
+}
+
+// handleFinder follows handles through variables, and into and out of the functions of the source.
 type handleFinder struct {
 	*unit
-	arguments map[*syntax.Variable][]syntax.Expr // what calls pass for a parameter
-	known     map[syntax.Node]handle
-	given     map[*syntax.Variable]handle // parameters of a type's callbacks
+	*static.Source
+	declared []static.Command
+	types    map[*syntax.Call]*static.Type // nil: the call declares several
+	known    map[syntax.Node]handle
+	given    map[*syntax.Variable]handle // of variables
+}
+
+func (u *unit) newHandleFinder() handleFinder {
+	s := static.Analyse(u.tree, u.function)
+	h := handleFinder{u, s, s.Commands(), map[*syntax.Call]*static.Type{}, map[syntax.Node]handle{}, map[*syntax.Variable]handle{}}
+	for _, t := range s.Types() {
+		if _, several := h.types[t.Call]; several {
+			h.types[t.Call] = nil
+		} else {
+			h.types[t.Call] = t
+		}
+		for _, f := range t.Callbacks {
+			if len(f.Params) == 0 || !f.Params[0].Constant() {
+				continue
+			}
+			value := handle{"Value", true, declaration{typ: t}}
+			if other, shared := h.given[f.Params[0]]; shared && other.typ != t {
+				value.typ = nil
+			}
+			h.given[f.Params[0]] = value
+		}
+	}
+	return h
 }
 
 func (u *unit) handles() {
-	h := handleFinder{u, map[*syntax.Variable][]syntax.Expr{}, map[syntax.Node]handle{}, map[*syntax.Variable]handle{}}
 	isModule := false
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
-		if call, ok := n.(*syntax.Call); ok && call.Method == "" {
-			isModule = isModule || path(call.Func) == "redis.register_module"
-			h.noteArguments(call)
+		if call, ok := n.(*syntax.Call); ok && path(call.Func) == "redis.register_module" {
+			isModule = true
 		}
-		return true
+		return !isModule
 	})
 	if !isModule {
 		return
 	}
+	h := u.newHandleFinder()
+	h.parameters()
 	h.namedOptions()
+	h.columns()
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Index:
@@ -46,7 +80,7 @@ func (u *unit) handles() {
 		case *syntax.Call:
 			h.checkName(n, h.of(n.Func), n.Method, true)
 			h.checkOptions(n)
-			name := moduleField(n.Func)
+			name := static.ModuleField(n.Func)
 			if typed := name == "array" || name == "unpack" || name == "merge"; len(n.Args) > 0 &&
 				(typed || n.Method == "array" && h.of(n.Func).class == "Buffer") {
 				h.oneOf(n.Args[0], types.ElementTypes()...)
@@ -64,7 +98,7 @@ func (u *unit) handles() {
 // checkOptions checks the named arguments of a call.
 func (h handleFinder) checkOptions(call *syntax.Call) {
 	owner := h.of(call.Func)
-	switch name := moduleField(call.Func); {
+	switch name := static.ModuleField(call.Func); {
 	case name == "type":
 		h.optionNames(call, 0, "module.type", "TypeDescription")
 	case name == "counter":
@@ -143,31 +177,6 @@ func tableField(e syntax.Expr, name string) syntax.Expr {
 	return nil
 }
 
-func (h handleFinder) noteArguments(call *syntax.Call) {
-	if f := h.function(call.Func); f != nil {
-		for i := range min(len(f.Params), len(call.Args)) {
-			h.arguments[f.Params[i]] = append(h.arguments[f.Params[i]], call.Args[i])
-		}
-	}
-	if t := declaredType(call); t != nil {
-		rdb := tableField(t, "rdb")
-		callbacks := []syntax.Expr{tableField(t, "upgrade"), tableField(t, "wake"),
-			tableField(rdb, "load"), tableField(rdb, "save"), tableField(rdb, "copy")}
-		for _, callback := range callbacks {
-			if f := h.function(callback); f != nil && len(f.Params) > 0 {
-				h.given[f.Params[0]] = handle{"Value", t, true}
-			}
-		}
-	}
-}
-
-func declaredType(call *syntax.Call) (t *syntax.Table) {
-	if len(call.Args) == 1 && moduleField(call.Func) == "type" {
-		t, _ = syntax.Follow(call.Args[0]).(*syntax.Table)
-	}
-	return t
-}
-
 func (h handleFinder) of(e syntax.Expr) handle {
 	e = syntax.Follow(e)
 	found, ok := h.known[e]
@@ -177,11 +186,7 @@ func (h handleFinder) of(e syntax.Expr) handle {
 	h.known[e] = handle{} // ends a recursion
 	switch e := e.(type) {
 	case *syntax.Name:
-		if found, ok = h.given[e.Var]; !e.Var.Constant() {
-			found = handle{}
-		} else if !ok {
-			found = h.common(h.arguments[e.Var])
-		}
+		found = h.variable(e.Var)
 	case *syntax.Binary:
 		if e.Op == "or" {
 			found = h.common([]syntax.Expr{e.X, e.Y})
@@ -197,47 +202,55 @@ func (h handleFinder) of(e syntax.Expr) handle {
 	return found
 }
 
-// members returns the declarations of a value's tables, or of a table's indexes.
-func (owner handle) members() syntax.Expr {
-	list, has := map[string]string{"Value": "tables", "Table": "indexes"}[owner.class]
-	if !has || owner.declared == nil {
-		return nil
+// variable returns what all values of a variable are. v is nil for a global.
+func (h handleFinder) variable(v *syntax.Variable) handle {
+	found, ok := h.given[v]
+	if ok || v == nil || v.Kind == syntax.LoopVariable || v.Kind == syntax.Parameter && !v.Constant() {
+		return found
 	}
-	return tableField(owner.declared, list)
+	h.given[v] = handle{} // ends a recursion
+	values := slices.Clone(h.Assigned(v))
+	for i, value := range values {
+		if or, ok := value.(*syntax.Binary); ok && or.Op == "or" {
+			if old, ok := or.X.(*syntax.Name); ok && old.Var == v { // v = v or Type.create(key)
+				values[i] = or.Y
+			}
+		}
+	}
+	h.given[v] = h.common(values)
+	return h.given[v]
 }
 
 // member returns the table of a value, or the index of a table.
 func (owner handle) member(name string) handle {
-	declared, ok := syntax.Follow(tableField(owner.members(), name)).(*syntax.Table)
 	switch {
-	case !ok:
-		return handle{}
-	case owner.class == "Value":
-		return handle{"Table", declared, true}
+	case owner.class == "Value" && owner.typ != nil:
+		if i := slices.IndexFunc(owner.typ.Tables, func(t *static.Table) bool { return t.Name == name }); i >= 0 {
+			return handle{"Table", true, declaration{owner.typ, owner.typ.Tables[i], nil}}
+		}
+	case owner.class == "Table":
+		if i := slices.IndexFunc(owner.table.Indexes, func(x *static.Index) bool { return x.Name == name }); i >= 0 {
+			return handle{"Index", true, declaration{owner.typ, owner.table, owner.table.Indexes[i]}}
+		}
 	}
-	return handle{class: "Index", stored: true}
+	return handle{}
 }
 
-// memberNames returns the names of the members, and false unless they are all literals.
-func (owner handle) memberNames() (names []string, ok bool) {
-	members := owner.members()
-	list, ok := literalTable(members)
-	if !ok {
-		return nil, members == nil
+// memberNames returns the fields and tables of a value, or the indexes of a table, and whether it has no others.
+func (owner handle) memberNames() (names []string, complete bool) {
+	if owner.class == "Table" {
+		for _, x := range owner.table.Indexes {
+			names = append(names, x.Name)
+		}
+		return names, owner.table.Complete
 	}
-	for _, f := range list.Fields {
-		names = append(names, text(f.Key))
-	}
-	return names, !slices.Contains(names, "")
-}
-
-// literalTable returns the constructor of a table that nothing else can extend.
-func literalTable(e syntax.Expr) (*syntax.Table, bool) {
-	if name, named := e.(*syntax.Name); named && name.Var != nil && len(name.Var.Reads) > 1 {
+	if owner.typ == nil {
 		return nil, false
 	}
-	t, ok := syntax.Follow(e).(*syntax.Table)
-	return t, ok
+	for _, t := range owner.typ.Tables {
+		names = append(names, t.Name)
+	}
+	return append(names, static.Names(owner.typ.Fields)...), owner.typ.Complete
 }
 
 // common returns what all expressions are, apart from nil and false.
@@ -247,8 +260,11 @@ func (h handleFinder) common(list []syntax.Expr) (found handle) {
 			continue
 		}
 		next := h.of(e)
-		if next.class == "" || found.class != "" && (next.class != found.class || next.declared != found.declared) {
+		if next.class == "" || found.class != "" && (next.class != found.class || next.typ != found.typ || next.table != found.table) {
 			return handle{}
+		}
+		if found.class != "" && next.index != found.index {
+			next.index = nil
 		}
 		next.stored = next.stored && (found.class == "" || found.stored)
 		found = next
@@ -262,37 +278,23 @@ func (h handleFinder) result(call *syntax.Call) handle {
 		class := types.ModuleResult(owner.class, call.Method)
 		return handle{class: class, stored: owner.stored && class != ""}
 	}
-	if t := declaredType(call); t != nil {
-		return handle{class: "Type", declared: t}
+	if t, ok := h.types[call]; ok {
+		return handle{class: "Type", declaration: declaration{typ: t}}
 	}
-	if name := moduleField(call.Func); name == "check" && len(call.Args) > 0 {
+	if name := static.ModuleField(call.Func); name == "check" && len(call.Args) > 0 {
 		return h.of(call.Args[0])
 	} else if name != "" {
 		return handle{class: types.ModuleResult("Module", name)}
 	}
 	if index, ok := syntax.Follow(call.Func).(*syntax.Index); ok && h.of(index.X).class == "Type" {
 		class := types.ModuleResult("Type", text(index.Key))
-		return handle{class, h.of(index.X).declared, class != ""}
+		return handle{class, class != "", h.of(index.X).declaration}
 	}
 	var results []syntax.Expr
 	if f := h.function(call.Func); f != nil {
-		eachReturned(f, func(value syntax.Expr) { results = append(results, value) })
+		static.EachReturned(f, func(value syntax.Expr) { results = append(results, value) })
 	}
 	return h.common(results)
-}
-
-// fieldNames returns the fields of a type, and false unless they are all literals.
-func fieldNames(declared *syntax.Table) (names []string, ok bool) {
-	fields := tableField(declared, "fields")
-	list, ok := literalTable(fields)
-	if !ok {
-		return nil, fields == nil
-	}
-	for _, f := range list.Fields {
-		name, _, _ := strings.Cut(text(f.Value), ":")
-		names = append(names, name)
-	}
-	return names, !slices.Contains(names, "")
 }
 
 func (h handleFinder) checkName(at syntax.Expr, owner handle, name string, method bool) {
@@ -304,15 +306,11 @@ func (h handleFinder) checkName(at syntax.Expr, owner handle, name string, metho
 		what = "this set of vectors"
 	}
 	if (owner.class == "Value" || owner.class == "Table") && !method {
-		if owner.declared == nil {
+		members, complete := owner.memberNames()
+		if !complete {
 			return
 		}
-		fields, known := fieldNames(owner.declared)
-		members, listed := owner.memberNames()
-		if !known || !listed {
-			return
-		}
-		if names, kind = slices.Concat(names, fields, members), "field"; owner.class == "Table" {
+		if names, kind = slices.Concat(names, members), "field"; owner.class == "Table" {
 			kind = "index"
 		}
 	}

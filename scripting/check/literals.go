@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/calendar"
+	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 
@@ -37,7 +38,7 @@ func (u *unit) literals(call *syntax.Call, name string) {
 	}
 	switch name {
 	case "redis.date.now", "redis.crypto.random_bytes", "math.random":
-		if u.kind == Library && (name != "math.random" || standardPath(call.Func) != "") && u.atTopLevel(call.Func) {
+		if u.kind == Library && (name != "math.random" || static.Standard(call.Func) != "") && u.atTopLevel(call.Func) {
 			u.report(call.Pos(), "undefined", name+" cannot be called while a library is loading: use it inside a function")
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripts"
 )
@@ -41,7 +42,7 @@ func (u *unit) mismatches() {
 				d.checkInt64Argument(f.callback, i+1, p)
 			}
 		}
-		eachReturned(f.callback, func(value syntax.Expr) { d.checkReply(f.header.Reply, value) })
+		static.EachReturned(f.callback, func(value syntax.Expr) { d.checkReply(f.header.Reply, value) })
 	}
 }
 
@@ -85,7 +86,7 @@ func (u *unit) newDataFlow() *dataFlow {
 	})
 	for _, f := range u.distinctFunctions() {
 		if f.callback != nil {
-			eachReturned(f.callback, func(value syntax.Expr) { d.replies[value] = true })
+			static.EachReturned(f.callback, func(value syntax.Expr) { d.replies[value] = true })
 		}
 	}
 	return d
@@ -278,7 +279,7 @@ func (d *dataFlow) callFraction(call *syntax.Call) (is bool) {
 		return len(call.Args) == 1 && replyOf(call.Args[0], integerCommands) == ""
 	case "":
 		if f := d.function(call.Func); f != nil && call.Method == "" {
-			eachReturned(f, func(value syntax.Expr) { is = is || d.fraction(value) })
+			static.EachReturned(f, func(value syntax.Expr) { is = is || d.fraction(value) })
 		}
 		return is
 	default:

@@ -13,23 +13,20 @@ import (
 // A function may serve several commands, and read an option only for those that have it.
 func (h handleFinder) namedOptions() {
 	given := map[*syntax.Variable][]string{} // nil: not all names are known
-	syntax.Walk(h.tree.Main, func(n syntax.Node) bool {
-		if commandSyntax(n) == nil {
-			return true
-		}
-		description := n.(*syntax.Call).Args[0]
-		sig, _ := commandSignature(description)
-		for parts, field := range []string{"callback", "merge"} {
-			f := h.function(tableField(description, field))
-			for i := 0; f != nil && i < len(f.Params); i++ {
-				known, seen := given[f.Params[i]]
-				if given[f.Params[i]] = nil; sig != nil && i == parts+positionalArguments(sig) && (known != nil || !seen) {
-					given[f.Params[i]] = append(known, signature.Names(sig.Options)...)
-				}
+	for _, r := range h.recipients() {
+		for i, p := range r.function.Params {
+			known, seen := given[p]
+			given[p] = nil
+			if sig := r.Signature; sig != nil && sig.Options != nil && i == len(r.arguments)-1 && (known != nil || !seen) {
+				given[p] = union(known, signature.Names(sig.Options))
 			}
 		}
-		return true
-	})
+	}
+	for p := range given {
+		if len(h.Assigned(p)) > 0 { // other code calls the callback too
+			given[p] = nil
+		}
+	}
 	syntax.Walk(h.tree.Main, func(n syntax.Node) bool {
 		if index, ok := n.(*syntax.Index); ok && text(index.Key) != "" {
 			if name, names := text(index.Key), h.optionsIn(index.X, given); names != nil && !slices.Contains(names, name) {
@@ -38,6 +35,10 @@ func (h handleFinder) namedOptions() {
 		}
 		return true
 	})
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // optionsIn returns the names that e may have, or nil unless it always is a command's options. It adds its findings to given.
@@ -50,12 +51,12 @@ func (h handleFinder) optionsIn(e syntax.Expr, given map[*syntax.Variable][]stri
 		return names
 	}
 	given[name.Var] = nil // ends a recursion
-	for _, argument := range h.arguments[name.Var] {
+	for _, argument := range h.Assigned(name.Var) {
 		more := h.optionsIn(argument, given)
 		if more == nil {
 			return nil
 		}
-		names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, more))))
+		names = union(names, more)
 	}
 	given[name.Var] = names
 	return names

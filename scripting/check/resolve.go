@@ -6,37 +6,14 @@ import (
 	"strings"
 
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
 	"github.com/evald/evald/scripts"
 )
 
 // path returns the name of the API that an expression stands for, such as redis.call, "" if it is anything else.
-func path(e syntax.Expr) string {
-	p := syntax.Path(e)
-	if p == "" {
-		return standardPath(e)
-	}
-	if field, ok := strings.CutPrefix(p, "server."); ok {
-		return "redis." + field
-	}
-	return p
-}
-
-// standardPath returns math for redis.lua.math, math.floor for redis.lua.math.floor, and "" for anything outside of redis.lua.
-func standardPath(e syntax.Expr) (name string) {
-	for range 2 {
-		index, ok := syntax.Follow(e).(*syntax.Index)
-		if !ok || text(index.Key) == "" {
-			return ""
-		}
-		name, e = strings.TrimSuffix(text(index.Key)+"."+name, "."), index.X
-		if p := syntax.Path(e); p == "redis.lua" || p == "server.lua" {
-			return name
-		}
-	}
-	return ""
-}
+func path(e syntax.Expr) string { return static.Global(e) }
 
 // member is a field of a table in a local variable.
 type member struct {

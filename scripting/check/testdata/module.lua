@@ -7,7 +7,7 @@ module.command{syntax = 'PLAIN key', flags = {'no-writes'}, callback = function(
   redis.call('PLAIN', key)
   redis.call('DEL', key) --> command: no-writes
 end}
-module.command{syntax = 'A.D to:writekey', flags = {'fifo'}, callback = function() end} --> command: needs the flag 'blocking'
+module.command{syntax = 'A.D to:writekey', flags = {'fifo'}, callback = function(_) end} --> command: needs the flag 'blocking'
 local T = module.type{name = 't', wake = function(value) value:wake_on(1) end} --> undefined: no method 'wake_on'
 module.command{syntax = 'A.E key', flags = {'no-writes', 'blocking', 'fifo'}, callback = function(key)
   T.open(key):wake_at(1) --> command: no-writes
