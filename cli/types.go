@@ -39,7 +39,7 @@ func (a *App) typesCommand() *cli.Command {
 		Usage:     "write editor type stubs for redis.call, cjson and a directory's libraries",
 		ArgsUsage: "[DIR]",
 		Description: "The stubs are for the Lua language server, which VS Code, Neovim and others use. Run the command again\n" +
-			"when a library's exports or the included files change.",
+			"when a library's exports, a module's types or the included files change.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return errors.New("types takes one directory")

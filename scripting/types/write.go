@@ -11,14 +11,15 @@ import (
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 
-// Files returns the annotation files by their names. They describe the API with every command of the table, and what the
-// libraries export. A library whose source is no Lua is left out.
+// Files returns the annotation files by their names. They describe the API with every command of the table, what the
+// libraries export, and the types of their modules. A library whose source is no Lua is left out.
 func Files(commands *command.Table, libraries []Library) map[string]string {
 	out := map[string]string{"commands.lua": describeCommands(commands)}
-	for _, name := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "extras.lua", "libraries.lua", "module.lua",
-		"triggers.lua", "tests.lua"} {
+	for _, name := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "extras.lua", "libraries.lua", "triggers.lua",
+		"tests.lua"} {
 		out[name] = text(name)
 	}
+	out["module.lua"], out["types.lua"] = describeTypes(libraries)
 	var overloads, exports strings.Builder
 	for _, lib := range libraries {
 		if described := describeExports(lib); described != "" {

@@ -68,13 +68,15 @@
 ---@field min? number
 ---@field max? number
 
+---@alias redis.DeclaredValue redis.Value
+
 ---@class redis.TypeDescription
 ---@field name string what TYPE replies
 ---@field version? integer of the layout
 ---@field fields? string[] names, each with an optional type: 'count', 'label:string', 'id:int64'
 ---@field tables? table<string, redis.TableDescription> each is a field of the values
----@field upgrade? fun(value: redis.Value, from: integer, cursor: any) converts a value of an older version
----@field wake? fun(value: redis.Value, now: integer, key: string) runs once when the deadline of a value has come
+---@field upgrade? fun(value: redis.DeclaredValue, from: integer, cursor: any) converts a value of an older version
+---@field wake? fun(value: redis.DeclaredValue, now: integer, key: string) runs once when the deadline of a value has come
 ---@field rdb? redis.RDB
 
 ---@class redis.TableDescription
@@ -106,9 +108,9 @@
 ---@class redis.RDB
 ---@field version? integer
 ---@field newest? integer the highest version that load takes, if above the one that save writes
----@field save fun(value: redis.Value, write: fun(format: string, ...))
----@field load fun(value: redis.Value, read: (fun(format: string): ...), version: integer)
----@field copy? fun(value: redis.Value, restored_as: string?) adjusts the value that COPY or RESTORE has made
+---@field save fun(value: redis.DeclaredValue, write: fun(format: string, ...))
+---@field load fun(value: redis.DeclaredValue, read: (fun(format: string): ...), version: integer)
+---@field copy? fun(value: redis.DeclaredValue, restored_as: string?) adjusts the value that COPY or RESTORE has made
 
 ---@class redis.Type
 ---@field open fun(key: string): redis.Value? raises WRONGTYPE for another type
