@@ -29,6 +29,7 @@ type declaredType struct {
 	Fields []string `json:"fields,omitempty"`
 	RDB    bool     `json:"rdb,omitempty"`
 	Copies bool     `json:"copies,omitempty"`
+	module.Outline
 }
 
 type declaredCommand struct {
@@ -94,6 +95,7 @@ func (ms *modules) bundle(declared []declaredLibrary, sources map[string]string)
 		parts[lib.name] = lib
 		for _, t := range d.Types {
 			ms.api.BundledTypes[t.Name] = true
+			ms.api.OutlineBundled(t.Name, t.Outline)
 			if ms.interpreter != nil {
 				for _, name := range t.Fields {
 					ms.state.Intern(name) // see FieldNames; BenchmarkModuleCall/TS.ADD is slower without it
@@ -152,7 +154,7 @@ func readDeclarations(sources []string, bundle func() Bundle) (declared []declar
 		}
 		for _, t := range lib.types() {
 			has, copies := t.RDB()
-			d.Types = append(d.Types, declaredType{t.Name, t.FieldNames(), has, copies})
+			d.Types = append(d.Types, declaredType{t.Name, t.FieldNames(), has, copies, t.Outline()})
 		}
 		declared = append(declared, d)
 	}

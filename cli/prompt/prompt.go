@@ -291,10 +291,10 @@ func (c *client) print(args []string, v reply.Value) {
 	io.WriteString(c.replies, text+after)
 }
 
-// named returns the reply of a function for a person, with names. ok is false for everything else.
+// named returns the reply of a function or of MODULE INSPECT for a person, with names. ok is false for everything else.
 func (c *client) named(args []string, v reply.Value) (text string, ok bool) {
 	if len(args) < 2 || !strings.EqualFold(args[0], "fcall") && !strings.EqualFold(args[0], "fcall_ro") {
-		return "", false
+		return inspected(args, v)
 	}
 	if c.assistant != nil {
 		p, _ := c.assistant.function(args[1])

@@ -17,7 +17,9 @@ declare('first')
 module.type{name = 'board', tables = {rows = {columns = COLUMNS, key = 'member', indexes = {ranked = {'-score'}}}}}
 module.type{name = 'odd', fields = {'x\ny'}, tables = {['a\nb'] = {}, unknown = {columns = columns()}}}
 `
-	files := func(source string) map[string]string { return types.Files(command.NewTable(), []types.Library{{"board", source}}) }
+	files := func(source string) map[string]string {
+		return types.Files(command.NewTable(), []types.Library{{"board", source}})
+	}
 	got := files(board)
 	for _, want := range []string{
 		"---@param description redis.TypeDescription|{[string]: type.`T`}\n",

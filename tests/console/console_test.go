@@ -59,6 +59,7 @@ func TestConsole(t *testing.T) {
 	t.Run("LiveQueries", func(t *testing.T) { testLiveQueries(t, browser, newSite(t, bin)) })
 	t.Run("BoardExample", func(t *testing.T) { testBoardExample(t, browser, bin) })
 	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
+	t.Run("StoredValue", func(t *testing.T) { testStoredValue(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
 	t.Run("Scripts", func(t *testing.T) { testScripts(t, browser, newSite(t, bin, "--set", "enable-debug-command=yes")) })
 	t.Run("Errors", func(t *testing.T) { testErrors(t, browser, newSite(t, bin)) })

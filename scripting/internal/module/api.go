@@ -85,6 +85,8 @@ type API struct {
 	ks    *engine.Keyspace
 	env   *command.Env
 
+	outlines map[string]Outline // of the bundled types
+
 	value, buffer, entries, array, vectors class
 	table, index, slice                    class
 	scratch                                rowScratch

@@ -1,8 +1,9 @@
-// Values of modules: what the module's INFO command says, and for some types a second query.
+// Values of modules: what the module's INFO command says, for some types a second query, and what is stored.
 
 import {run, Reply} from './api.js';
-import {h, note} from './dom.js';
+import {h, attempt} from './dom.js';
 import {show} from './text.js';
+import {showStored} from './stored.js';
 
 /** @type {Map<string, string>} */
 const families = new Map([['MBbloom--', 'BF'], ['MBbloomCF', 'CF'], ['CMSk-TYPE', 'CMS'], ['TopK-TYPE', 'TOPK'], ['TDIS-TYPE', 'TDIGEST']]);
@@ -19,14 +20,12 @@ function pairs(title, list) {
 }
 
 /** @param {{db: number, key: string, type: string, box: HTMLElement}} view @returns {Promise<void>} */
-export async function showModuleValue({db, key, type, box}) {
+async function showInfo({db, key, type, box}) {
   const family = families.get(type) ?? type.toUpperCase(), info = family + '.INFO';
   /** @param {...(string|number)} args @returns {Promise<any>} */
   const ask = async (...args) => (await run([args], db))[0];
   // Opening a page must not write.
-  if (!families.has(type) && !(await ask('COMMAND', 'INFO', info))[0]?.[2].includes('readonly')) {
-    return box.replaceChildren(note(`To show this value, its module needs a read-only command ${info} that replies a map.`));
-  }
+  if (!families.has(type) && !(await ask('COMMAND', 'INFO', info))[0]?.[2].includes('readonly')) return;
   const parts = pairs(info, await ask(info, key) ?? []);
   if (family === 'TOPK') parts.push(...pairs('Most frequent', await ask('TOPK.LIST', key, 'WITHCOUNT')));
   if (family === 'TDIGEST') {
@@ -34,4 +33,12 @@ export async function showModuleValue({db, key, type, box}) {
     parts.push(...pairs('Quantiles', quantiles.flatMap((q, i) => [q, values[i]])));
   }
   box.replaceChildren(...parts);
+}
+
+/** Either half can fail alone, as for a value that its library cannot open.
+ * @param {{db: number, key: string, type: string, box: HTMLElement}} view @returns {Promise<void>} */
+export async function showModuleValue(view) {
+  const halves = [showInfo, showStored].map(showHalf => ({showHalf, box: h('div'), result: h('div')}));
+  await Promise.all(halves.map(({showHalf, box, result}) => attempt(result, () => showHalf({...view, box}))));
+  view.box.replaceChildren(...halves.flatMap(({box, result}) => [result, box]));
 }
