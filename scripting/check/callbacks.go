@@ -101,6 +101,7 @@ func (u *unit) registration(call *syntax.Call) (callback *syntax.Function) {
 		}
 	}
 	u.markRun(callback, u.uncalled)
+	u.jobs = append(u.jobs, callback)
 	return callback
 }
 

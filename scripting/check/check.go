@@ -62,6 +62,7 @@ func Rules() map[string]string {
 		"arguments":       "calls with too few or too many arguments",
 		"unreachable":     "unreachable code",
 		"command":         "unknown or misused commands",
+		"callback":        "calls that are not allowed in the kind of callback that makes them",
 		"keys":            "undeclared keys",
 		"key-slot":        "key templates of one function that can be in different slots",
 		"key-overlap":     "key templates in which an argument can name another template's key",
@@ -91,7 +92,8 @@ func Rules() map[string]string {
 // Severity returns a rule's default severity: "error" or "warning". An error fails on the server when its code runs, or leaves a hole
 // in a function's permissions.
 func Severity(rule string) string {
-	failing := []string{"syntax", "undefined", "require", "load", "global", "arguments", "command", "compare", "flag", "owner-keys", extension}
+	failing := []string{"syntax", "undefined", "require", "load", "global", "arguments", "command", "callback", "compare", "flag", "owner-keys",
+		extension}
 	if !slices.Contains(failing, rule) {
 		return "warning"
 	}
@@ -207,11 +209,12 @@ type unit struct {
 	ignoredIn map[string][]string // by the file of lineMap
 	lineMap   luasource.Map
 	functions []registered
+	jobs      []*syntax.Function          // the callbacks of triggers, timers, cron jobs and consumers
 	params    map[*syntax.Variable]origin // of callbacks: their keys and arguments
 	origins   map[*syntax.Variable]origin
 	members   map[member][]syntax.Expr
 	named     map[any]bool         // keys and extensions that were reported, or need not be
-	uncalled  map[syntax.Node]bool // the code of triggers and jobs, which have no caller who could pass keys
+	uncalled  map[syntax.Node]bool // the code of triggers, jobs and wake, which have no caller who could pass keys
 	asOwner   map[syntax.Node]bool // the code of callbacks with the flag run-as-owner
 	redundant map[syntax.Node]bool // see markRedundant
 	meant     map[string]bool      // variables whose names were probably misspelt elsewhere
@@ -267,8 +270,8 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.templates()
 	u.modules()
 	u.requires()
-	u.handles()
 	u.callbacks()
+	u.handles()
 	u.names()
 	u.unused()
 	u.flow(u.tree.Main.Body)

@@ -12,10 +12,8 @@ import (
 
 func (h handleFinder) columns() {
 	upgrading := map[syntax.Node]bool{} // there a row still has its old columns
-	for _, t := range h.types {
-		if t != nil {
-			h.markRun(t.Callbacks["upgrade"], upgrading)
-		}
+	for _, t := range h.allTypes {
+		h.markRun(t.Callbacks["upgrade"], upgrading)
 	}
 	syntax.Walk(h.tree.Main, func(n syntax.Node) bool {
 		switch n := n.(type) {

@@ -21,7 +21,7 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 		return
 	}
 	name := text(call.Args[0])
-	if name == "" || u.ofLibrary(name) {
+	if name == "" || u.ofLibrary(name) || callsFunction(name) { // the rule callback says who may call a function
 		return
 	}
 	args := words(call.Args[:n])

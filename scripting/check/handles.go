@@ -30,6 +30,7 @@ type handleFinder struct {
 	*unit
 	*static.Source
 	declared []static.Command
+	allTypes []*static.Type
 	types    map[*syntax.Call]*static.Type // nil: the call declares several
 	known    map[syntax.Node]handle
 	given    map[*syntax.Variable]handle // of variables
@@ -37,8 +38,10 @@ type handleFinder struct {
 
 func (u *unit) newHandleFinder() handleFinder {
 	s := static.Analyse(u.tree, u.function)
-	h := handleFinder{u, s, s.Commands(), map[*syntax.Call]*static.Type{}, map[syntax.Node]handle{}, map[*syntax.Variable]handle{}}
-	for _, t := range s.Types() {
+	h := handleFinder{u, s, s.Commands(), s.Types(), map[*syntax.Call]*static.Type{}, map[syntax.Node]handle{},
+		map[*syntax.Variable]handle{}}
+	for _, t := range h.allTypes {
+		u.markRun(t.Callbacks["wake"], u.uncalled)
 		if _, several := h.types[t.Call]; several {
 			h.types[t.Call] = nil
 		} else {
@@ -59,17 +62,8 @@ func (u *unit) newHandleFinder() handleFinder {
 }
 
 func (u *unit) handles() {
-	isModule := false
-	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
-		if call, ok := n.(*syntax.Call); ok && path(call.Func) == "redis.register_module" {
-			isModule = true
-		}
-		return !isModule
-	})
-	if !isModule {
-		return
-	}
 	h := u.newHandleFinder()
+	h.callbackCalls()
 	h.parameters()
 	h.namedOptions()
 	h.columns()

@@ -44,7 +44,7 @@ module.command{syntax = 'M.A key', callback = function(key)
 		"return open(key):buffer(1):array('f64'):list().n":               "",
 	} {
 		got := ""
-		for _, f := range c.Source(check.Library, head+body+" end}\nopen('')") {
+		for _, f := range c.Source(check.Library, head+body+" end}\nredis.export{open = open}") {
 			if !f.Extension {
 				got += f.Text
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/calendar"
+	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
@@ -36,8 +37,7 @@ func (u *unit) literals(call *syntax.Call, name string) {
 	case "redis.base64.encode", "redis.base64.decode":
 		u.oneOf(arg(2), "url")
 	}
-	switch name {
-	case "redis.date.now", "redis.crypto.random_bytes", "math.random":
+	if _, ruled := callback.Allowed(name); !ruled && (name == "redis.crypto.random_bytes" || name == "math.random") {
 		if u.kind == Library && (name != "math.random" || static.Standard(call.Func) != "") && u.atTopLevel(call.Func) {
 			u.report(call.Pos(), "undefined", name+" cannot be called while a library is loading: use it inside a function")
 		}

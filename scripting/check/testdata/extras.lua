@@ -3,7 +3,7 @@ local math, date = redis.lua.math, redis.date --> redis: redis.lua --> redis: re
 local floor, ceil = math.floor, math.ciel --> nil-field: did you mean math.ceil
 local seen = redis.lua.setmetatable({}, redis.lua.pcall) --> nil-field: there is no redis.lua.pcall
 local rep = string.rep --> undefined: write redis.lua.string
-local started = date.now() --> undefined: cannot be called while a library is loading
+local started = date.now() --> callback: redis.date.now cannot be called in a library's top level
 local lucky = math.random(9) --> undefined: cannot be called while a library is loading
 redis.register_function('f', function(keys, args)
   local month = date.format(date.now(), '%Y-%m', 'Europe/Berlin') .. math.random(9)

@@ -20,6 +20,7 @@ type Source struct {
 	loops       map[*syntax.Variable]*syntax.Loop
 	assigned    map[*syntax.Variable][]syntax.Expr
 	conditional map[*syntax.Call]bool // a run of the function around it may skip it
+	repeated    map[*syntax.Call]bool // it stands in a loop of that function
 	changed     map[field]bool
 	anyChanged  map[*syntax.Table]bool
 	steps       int // that are left. A server checks whatever a client loads, so the work is bounded by the size of the source
@@ -37,7 +38,7 @@ const stepsPerNode, leastSteps = 20, 200_000
 func Analyse(tree *syntax.Tree, function func(syntax.Expr) *syntax.Function) *Source {
 	s := &Source{tree: tree, function: function, calls: map[*syntax.Function][]*syntax.Call{}, onlyCalled: map[*syntax.Function]bool{},
 		loops: map[*syntax.Variable]*syntax.Loop{}, assigned: map[*syntax.Variable][]syntax.Expr{}, conditional: map[*syntax.Call]bool{},
-		changed: map[field]bool{}, anyChanged: map[*syntax.Table]bool{}, steps: leastSteps}
+		repeated: map[*syntax.Call]bool{}, changed: map[field]bool{}, anyChanged: map[*syntax.Table]bool{}, steps: leastSteps}
 	var changes []field
 	callees := map[syntax.Expr]bool{}
 	syntax.Walk(tree.Main, func(n syntax.Node) bool {
@@ -119,33 +120,59 @@ func (s *Source) noteCall(call *syntax.Call) []syntax.Expr {
 	return call.Args
 }
 
-// findConditional notes the calls of f that stand in an if statement, or after one that can leave the function or a loop.
+// findConditional notes the calls of f that a condition can skip, also by leaving the function or a loop before them.
 func (s *Source) findConditional(f *syntax.Function) {
-	ifs, left := 0, false
-	var visit func(n syntax.Node) bool
-	visit = func(n syntax.Node) bool {
-		switch n := n.(type) {
-		case *syntax.Function:
-			return false
-		case *syntax.If:
-			ifs++
-			for _, b := range n.Branches {
-				if b.Cond != nil {
-					syntax.Walk(b.Cond, visit)
-				}
-				syntax.WalkAll(b.Body, visit)
+	left := false
+	var walk func(body syntax.Node, conditional, repeated bool)
+	walk = func(body syntax.Node, conditional, repeated bool) {
+		optional := map[syntax.Node]bool{} // of the nodes that this walk has yet to meet; false: the body of a loop
+		syntax.Walk(body, func(n syntax.Node) bool {
+			if byCondition, ok := optional[n]; ok {
+				walk(n, conditional || byCondition, repeated || !byCondition)
+				return false
 			}
-			ifs--
-			return false
-		case *syntax.Return, *syntax.Break:
-			left = left || ifs > 0
-		case *syntax.Call:
-			s.conditional[n] = ifs > 0 || left
-		}
-		return true
+			switch n := n.(type) {
+			case *syntax.Function:
+				return n == f
+			case *syntax.If:
+				for i, b := range n.Branches {
+					if i > 0 {
+						optional[b.Cond] = true
+					}
+					for _, statement := range b.Body {
+						optional[statement] = true
+					}
+				}
+			case *syntax.Loop:
+				for _, statement := range n.Body {
+					optional[statement] = false
+				}
+			case *syntax.Binary:
+				if n.Op == "and" || n.Op == "or" {
+					optional[n.Y] = true
+				}
+			case *syntax.Return:
+				for _, value := range n.Values {
+					walk(value, conditional, repeated)
+				}
+				left = true
+				return false
+			case *syntax.Break:
+				left = true
+			case *syntax.Call:
+				s.conditional[n], s.repeated[n] = conditional || left, repeated
+			}
+			return true
+		})
 	}
-	syntax.WalkAll(f.Body, visit)
+	walk(f, false, false)
 }
+
+// MaySkip reports whether a run of the function around a call can end without making it, other than by an error.
+func (s *Source) MaySkip(call *syntax.Call) bool { return s.conditional[call] || s.repeated[call] }
+
+// OnlyCalled reports whether f is a local function that is used for nothing but calls.
+func (s *Source) OnlyCalled(f *syntax.Function) bool { return s.onlyCalled[f] }
 
 // markChanged follows changes back to every constructor that they may concern.
 func (s *Source) markChanged(work []field) {
