@@ -39,7 +39,8 @@ ann      [1 2.5]
 #1       #2
 ""       abc (from byte 0 of 2000)
 (the size is 9: continue with FROM 3)`: list("rows", list(list("member", "ann", "scores", list("1", "2.5")),
-			list("member", "(nil)", "scores", list()), list("#1", "", "#2", list("length", 2000, "offset", 0, "part", "abc"))), "size", 9, "next", 3),
+			list("member", "(nil)", "scores", list()), list("#1", "", "#2", list("length", 2000, "offset", 0, "part", "abc"))),
+			"size", 9, "next", 3),
 	} {
 		if got, _ := new(client).named([]string{"module", "INSPECT", "k"}, v); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

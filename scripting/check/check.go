@@ -92,8 +92,8 @@ func Rules() map[string]string {
 // Severity returns a rule's default severity: "error" or "warning". An error fails on the server when its code runs, or leaves a hole
 // in a function's permissions.
 func Severity(rule string) string {
-	failing := []string{"syntax", "undefined", "require", "load", "global", "arguments", "command", "callback", "compare", "flag", "owner-keys",
-		extension}
+	failing := []string{"syntax", "undefined", "require", "load", "global", "arguments", "command", "callback", "compare", "flag",
+		"owner-keys", extension}
 	if !slices.Contains(failing, rule) {
 		return "warning"
 	}

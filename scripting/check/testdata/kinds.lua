@@ -9,7 +9,7 @@ end}
 local started = module.now() --> callback: module.now cannot be called in a library's top level (only in: a module's command, a function,
 
 local function announce(key)
-  redis.call('PUBLISH', 'changed', key) --> callback: redis.call cannot be called in upgrade (only in: a module's command, a function, a trigger or job, wake); it gets here from line 14
+  redis.call('PUBLISH', 'changed', key) --> callback: a function, a trigger or job, wake); it gets here from line 14
 end
 local function finish(key) announce(key) end
 

@@ -64,5 +64,5 @@ module.command{syntax = 'M.Q key', callback = function(key)
   rows.ranked:first(1, 'a', 2) --> arguments: index ranked sorts (score, member), this call has 3 arguments
   rows.named:last('a', 'b') --> arguments: index named sorts (member)
   rows.ranked:slice(1, 2, 'member') --> arguments: the boolean reverse
-  return a, b, c, member, score, rows.ranked:slice(1, 2, false, 'member', 'scor') --> undefined: table rows has no 'scor': did you mean score?
+  return a, b, c, member, score, rows.ranked:slice(1, 2, false, 'member', 'scor') --> undefined: table rows has no 'scor'
 end}

@@ -36,7 +36,8 @@ local function count(key, step) return key, step end
 module.command{syntax = 'M.J key', callback = count}
 module.command{syntax = 'M.K key', callback = function(key) return count(key, 2) end}
 module.command{syntax = 'M.L key a b', callback = function(...) return ... end}
-module.command{syntax = 'M.M term limit', callback = function(term) return term end, merge = function(parts, _, limit) return parts, limit end}
+module.command{syntax = 'M.M term limit', callback = function(term) return term end,
+  merge = function(parts, _, limit) return parts, limit end}
 module.command{syntax = 'M.N term', callback = function(term) return term end, merge = function(parts) return parts end}
 local function flagged(o) return o.nx or o.internal end
 module.command{syntax = 'M.O', options = {'[NX]'}, callback = flagged}
@@ -48,7 +49,8 @@ local function convert(rows, member)
   rows:set(member, score, at)
 end
 local Board = module.type{name = 'board', version = 2, upgrade = function(board) convert(board.rows, 'a') end, tables = {
-  rows = {columns = {'member:string', 'score:number', 'at:integer'}, key = 'member', indexes = {ranked = {'-score'}, both = {'score', 'at'}}},
+  rows = {columns = {'member:string', 'score:number', 'at:integer'}, key = 'member',
+    indexes = {ranked = {'-score'}, both = {'score', 'at'}}},
   seen = {columns = {'member:string'}, key = 'member'},
 }}
 module.command{syntax = 'M.Q key', callback = function(key)

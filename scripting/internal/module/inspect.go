@@ -4,6 +4,7 @@ package module
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -266,9 +267,9 @@ func (in *inspection) vectorSet(n byte) vectors.Set {
 }
 
 func describeVectors(o reserved.VectorOptions) string {
-	return strconv.Itoa(o.Dimensions) + " dimensions of type " + [...]string{reserved.F32: "f32", reserved.I8: "i8", reserved.Bit: "bit"}[o.Type] +
-		", metric " + [...]string{reserved.Cosine: "cosine", reserved.L2: "l2", reserved.InnerProduct: "ip"}[o.Metric] +
-		", m " + strconv.Itoa(o.M) + ", effort " + strconv.Itoa(o.Effort)
+	typ := [...]string{reserved.F32: "f32", reserved.I8: "i8", reserved.Bit: "bit"}[o.Type]
+	metric := [...]string{reserved.Cosine: "cosine", reserved.L2: "l2", reserved.InnerProduct: "ip"}[o.Metric]
+	return fmt.Sprintf("%d dimensions of type %s, metric %s, m %d, effort %d", o.Dimensions, typ, metric, o.M, o.Effort)
 }
 
 func (in *inspection) vectorRows(set vectors.Set) {
