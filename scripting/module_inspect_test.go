@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/engine/table"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -76,7 +77,7 @@ func TestInspect(t *testing.T) {
 		v:vectors(2, {dimensions = 2, type = 'i8', metric = 'l2'}):put('q', '\1\255')
 		v:wake_at(1800000000000)`)
 	w.expectReplies("SET string 1", "OK")
-	const head = "[type t version 3 declared-version 3 deadline 1800000000000 fields [n 1.5 label text id 9223372036854775807] rows ["
+	const head = "[type t version 3 declared-version 3 converting 0 deadline 1800000000000 fields [n 1.5 label text id 9223372036854775807] rows ["
 	w.expectInspected(
 		"k", head+"[kind table name empty size 0 details id:int64; key id] "+
 			"[kind table name rows size 3 details score:number, member:string, at:integer, list:numbers; key member, index ranked by -score] "+
@@ -143,7 +144,7 @@ func TestInspectOlderValues(t *testing.T) {
 	w.deployModule(`module.type{name = 't', version = 2, fields = {'c:string'}, upgrade = function() error('it ran') end,
 		tables = {rows = {columns = {'name:string', 'count:integer'}, key = 'name', indexes = {counted = {'count'}}}}}`)
 	const stored = " deadline nil fields [a 1 b x] rows [[kind table name rows size 1 details id:string, n:integer; key id]] size 1 next nil]"
-	w.expectInspected("k", "[type t version 1 declared-version 2"+stored)
+	w.expectInspected("k", "[type t version 1 declared-version 2 converting 0"+stored)
 
 	// One row is converted, and one is of no known version.
 	m, _ := w.ks.DB(0).ModuleForUpdate([]byte("k"), "t")
@@ -151,6 +152,7 @@ func TestInspectOlderValues(t *testing.T) {
 	for id = range m.Maps() {
 	}
 	w.ks.Begin(false)
+	m.SetConversion(&reserved.Conversion{})
 	converted := table.NewSchema([]table.Type{table.String, table.Integer}, 0, [][]byte{{1}})
 	m.Map(id).Set([]byte("new"), table.Integer.Append(converted, table.Cell{Bits: 6}))
 	foreign := table.NewSchema([]table.Type{table.String, table.String}, 0, nil)
@@ -159,12 +161,12 @@ func TestInspectOlderValues(t *testing.T) {
 	w.expectInspected("k TABLE rows", "[rows [[id old n 5] [#1 other #2 y] [name new count 6]] size 3 next nil]")
 
 	w.expectReplies("FUNCTION FLUSH", "OK")
-	w.expectInspected("k", "[type t version 1 declared-version nil"+strings.Replace(stored, "size 1", "size 3", 1))
+	w.expectInspected("k", "[type t version 1 declared-version nil converting 1"+strings.Replace(stored, "size 1", "size 3", 1))
 	w.r.modules.api.Layouts.DropRow([]byte("Lt"))
 	w.r.modules.api.Layouts.DropRow([]byte("Lt.rows"))
 	name := fmt.Sprint("#", uint64(id-engine.FirstTable))
-	w.expectInspected("k COUNT 1", "[type t version 1 declared-version nil deadline nil fields [#2 x] rows [[kind table name "+name+
-		" size 3 details ]] size 2 next 1]",
+	w.expectInspected("k COUNT 1", "[type t version 1 declared-version nil converting 1 deadline nil fields [#2 x] "+
+		"rows [[kind table name "+name+" size 3 details ]] size 2 next 1]",
 		"k COUNT 1 TABLE "+name, "[rows [[#1 old #2 5]] size 3 next 1]",
 		"k BUFFER 0", "[rows [[offset 0 bytes \x00\x00\x00\x00\x00\x00\xf0\x3f"+strings.Repeat("\x00", 8)+"]] size 16 next nil]")
 }

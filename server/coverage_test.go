@@ -41,6 +41,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 	elsewhere := map[string]string{"backup": "testdata/backup.txt", "bigkeys": "bigkeys_test.go",
 		"sync": "tests/replication", "psync": "tests/replication", "replconf": "tests/replication", "failover": "tests/replication",
 		"cluster|migrateslots": "tests/shards", "cluster|getslotmigrations": "tests/shards", "cluster|slot-stats": "tests/shards",
+		"module|inspect": "tests/modules",
 		"pubsub|live":    "push_live_test.go",
 		"cluster|assign": "tests/recovery", "cluster|inspect": "tests/recovery",
 		"cluster|cancelslotmigrations": "tests/shards", "cluster|topology": "tests/shards", "cluster|forgetshard": "tests/shards",

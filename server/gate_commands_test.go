@@ -118,6 +118,8 @@ func TestGateHoldsEveryDataCommand(t *testing.T) {
 		}
 		p.must(c, "FLUSHALL; XADD s 1-1 f v")
 		checked[p.checkDataCommand(c, strings.Fields("XIDMPRECORD s p 1 1-1"))] = true // its recorded call changes nothing
+		p.must(c, "CMS.INITBYDIM sketch 8 2")
+		checked[p.checkDataCommand(c, strings.Fields("MODULE INSPECT sketch"))] = true // Redis has no such command to record
 		for _, spec := range p.s.table.All() {
 			if isKeyCommand(spec) && !checked[spec] {
 				t.Errorf("got no effective call of %s, want one in engine/command/testdata", spec.FullName())

@@ -74,6 +74,8 @@ func inspectedCell(v reply.Value) string {
 	switch {
 	case v.IsNull():
 		return "(nil)"
+	case v.Kind == '#':
+		return truth(v, "1", "0") // as in RESP2
 	case !v.IsAggregate():
 		return word(v.Text)
 	case len(v.Elems) == 6 && v.Elems[0].Text == "length":

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/calendar"
-	"github.com/evald/evald/scripting/internal/callback"
 	"github.com/evald/evald/scripting/internal/static"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
@@ -37,10 +36,8 @@ func (u *unit) literals(call *syntax.Call, name string) {
 	case "redis.base64.encode", "redis.base64.decode":
 		u.oneOf(arg(2), "url")
 	}
-	if _, ruled := callback.Allowed(name); !ruled && (name == "redis.crypto.random_bytes" || name == "math.random") {
-		if u.kind == Library && (name != "math.random" || static.Standard(call.Func) != "") && u.atTopLevel(call.Func) {
-			u.report(call.Pos(), "undefined", name+" cannot be called while a library is loading: use it inside a function")
-		}
+	if name == "math.random" && u.kind == Library && static.Standard(call.Func) != "" && u.atTopLevel(call.Func) {
+		u.report(call.Pos(), "undefined", name+" cannot be called while a library is loading: use it inside a function")
 	}
 }
 

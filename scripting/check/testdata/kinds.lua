@@ -37,6 +37,7 @@ T = module.type{name = 'ninechars', fields = {'n'},
     T.create('other')
     timer.after(key, 1)
     redis.call('SET', 'fixed', redis.call('FCALL', 'f', 1, key))
+    module.resume(1) --> callback: module.resume cannot be called in wake (only in: upgrade)
     module.block(0) --> callback: module.block cannot be called in wake
   end,
   upgrade = function(value, from)
@@ -44,6 +45,8 @@ T = module.type{name = 'ninechars', fields = {'n'},
     store(value, nil, {})
     shared.touch(nil)
     timer.cancel('k') --> callback: timer.cancel cannot be called in upgrade
+    redis.json.get(from) --> callback: redis.json.get cannot be called in upgrade --> redis: redis.json
+    module.resume(1)
     pcall(function() return T.open('k') end)
   end,
   rdb = {

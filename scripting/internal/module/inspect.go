@@ -105,13 +105,16 @@ func (in *inspection) parse(c *command.Ctx) (number int64, err error) {
 
 func (in *inspection) summary() {
 	out, t := in.out, in.value.Type()
-	out.Map(5 + pageEntries)
+	out.Map(6 + pageEntries)
 	out.BulkString("type")
 	out.BulkString(t.Name)
 	out.BulkString("version")
 	out.Int(int64(t.Version))
 	out.BulkString("declared-version")
 	in.optional(int64(in.layouts.declared), in.layouts.declared >= 0)
+	_, converting := in.value.Conversion()
+	out.BulkString("converting")
+	out.Bool(converting)
 	out.BulkString("deadline")
 	in.optional(in.value.Deadline(), in.value.Deadline() != 0)
 	out.BulkString("fields")

@@ -72,6 +72,7 @@ export async function showStored({db, key, box}) {
     return showPart(inspect, own, part, 0);
   });
   box.replaceChildren(h('h2', {}, `Stored value of version ${value.version}`),
+    value.converting ? note('Its conversion to this version is not finished.') : '',
     declared === value.version ? '' : note(declared === null ? 'No library declares this type.' : `Its library has version ${declared}.`),
     h('table', 'value', h('tbody', {}, value.deadline !== null && line('Deadline', `${clock(value.deadline, true)} (${value.deadline})`),
       entries(value.fields).map(([name, cell]) => line(show(name), shown(cell))))), list, result, opened);
