@@ -135,7 +135,7 @@ func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake Waker) {
 	}
 	o := q.heap.items.At(0).t
 	i, slot := o.slot, ks.objects.at(o.slot)
-	switch at := notBefore[string(o.header.name())]; {
+	switch {
 	case o.deadline > ks.now:
 		q.schedule(o, o.deadline)
 	case slot.gone: // a suspended unit has removed it
@@ -146,8 +146,8 @@ func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake Waker) {
 		}
 		q.schedule(o, Never)
 		q.parked[i] = struct{}{}
-	case at > ks.now:
-		q.schedule(o, at+int64(min(q.failures[i], 1))) // values that have not failed go first
+	case notBefore[string(o.header.name())] > ks.now:
+		q.schedule(o, notBefore[string(o.header.name())]+int64(min(q.failures[i], 1))) // values that have not failed go first
 	default:
 		ks.Wake(ModuleRef{i, slot.id}, wake)
 	}

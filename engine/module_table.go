@@ -6,13 +6,17 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/engine/storeformat"
 	"github.com/evald/evald/engine/table"
 )
 
 // Format returns the store format that an entry with this key needs.
 func (id MapID) Format(key []byte) byte {
-	if id.IsTable() || len(key) > MaxShortMapKey {
+	switch {
+	case id == reserved.Map && string(key) == reserved.ConversionKey:
+		return storeformat.V14
+	case id.IsTable() || len(key) > MaxShortMapKey:
 		return storeformat.V13
 	}
 	return storeformat.Minimum

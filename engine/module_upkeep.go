@@ -48,16 +48,16 @@ func (ks *Keyspace) PeekModule(ref ModuleRef) (db *DB, m ModuleValue) {
 	}
 	slot := ks.objects.at(ref.slot)
 	o, ok := slot.v.(*moduleObject)
-	if !ok || slot.id != ref.id || slot.gone || !ks.Serves(slot.name) {
+	if !ok || o.header == nil || slot.id != ref.id || slot.gone || !ks.Serves(slot.name) {
 		return nil, m
 	}
 	m.o, m.v.key = o, slot.name
 	return ks.byID[slot.owner], m
 }
 
-// AnyModule opens key for reading if it has a module's value of any type, without noting an access.
+// AnyModule returns the value of key for reading if it is a module's, of any type. Like PeekModule it changes and notes nothing.
 func (db *DB) AnyModule(key []byte) (m ModuleValue) {
-	if e := db.find(key); e != nil && entryKind(e).Type() == TypeModule {
+	if e := db.dict.Find(key); e != nil && !db.over(e) && entryKind(e).Type() == TypeModule {
 		return db.moduleAt(key, e)
 	}
 	return m
@@ -106,6 +106,9 @@ func (t *objectTable) listConverting(o *moduleObject, on bool) {
 		t.converting.Delete(key[:])
 	}
 }
+
+// HasConverting reports whether any value has an unfinished conversion.
+func (ks *Keyspace) HasConverting() bool { return ks.objects.converting.Len() > 0 }
 
 // Converting iterates over the values with an unfinished conversion, as PeekModule returns them. They must not change meanwhile.
 func (ks *Keyspace) Converting(yield func(ModuleValue) bool) {

@@ -37,7 +37,7 @@ func (ms *modules) libraryOf(typeName string) (*library, *module.Type) {
 
 // Converting reports whether Convert has work.
 func (r *Runtime) Converting() bool {
-	return r.modules.nextToScan() != nil || r.modules.api.NextUnfinished() != engine.ModuleRef{}
+	return r.modules.nextToScan() != nil || r.opt.KS.HasConverting() && r.modules.api.NextUnfinished() != engine.ModuleRef{}
 }
 
 // WillConvert reports whether a large value has that need, and ConvertValue can meet it.

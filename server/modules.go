@@ -159,6 +159,11 @@ func (c *converter) step() {
 	}
 }
 
+// convertValue takes one step for a value that something waits for, and reports whether it could.
+func (c *converter) convertValue(ref engine.ModuleRef) bool {
+	return !c.ks.HasSuspended() && c.unit(func() { c.scripts.ConvertValue(ref) })
+}
+
 // unit runs a step as a unit, and reports whether that has ended.
 func (c *converter) unit(step func()) bool {
 	defer func() { c.ks.NoTouch = false }()

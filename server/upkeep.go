@@ -31,6 +31,7 @@ type upkeep struct {
 	scripts    *scripting.Runtime
 	unit       func(func()) bool
 	fire       func(change func() error) error
+	convert    func(engine.ModuleRef) bool
 	running    *running
 	nanotime   func() int64
 	uptimeAt   func(unixMillis int64) int64
@@ -46,7 +47,7 @@ type upkeep struct {
 
 func (s *Server) newUpkeep() upkeep {
 	return upkeep{ks: s.ks, scripts: s.scripts, unit: s.ownUnit, full: s.callbacks.full, failed: s.callbacks.wakeFailed,
-		fire: s.callbacks.withTriggers, running: &s.running,
+		fire: s.callbacks.withTriggers, convert: s.converter.convertValue, running: &s.running,
 		nanotime:   func() int64 { return s.env.Nanotime() },
 		uptimeAt:   func(at int64) int64 { return s.clock.Uptime + at - s.clock.Millis },
 		maxRuntime: func() int64 { return cmp.Or(int64(s.config.TriggerMaxRuntime), maxWakeRuntime) },
@@ -108,7 +109,10 @@ func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) engine.WakeRes
 			return err
 		})
 	})
-	if !ended && u.running.conflict != nil {
+	if conflict := u.running.conflict; !ended && conflict != nil {
+		if conflict.Await.Need != 0 { // also above maxmemory, where only wake may be able to free some
+			u.convert(conflict.Await.Value)
+		}
 		return engine.WakePostponed
 	}
 	u.calls++

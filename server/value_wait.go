@@ -92,15 +92,9 @@ func (v *valueWaits) advance(a engine.Await) bool {
 		return false
 	}
 	if a.Need == engine.NeedsWake {
-		s.running.conflict = nil
-		if s.ks.Wake(a.Value, s.upkeep.wake) != engine.WakePostponed {
-			return true
-		}
-		if a = cmp.Or(s.running.conflict, &engine.Conflict{}).Await; a.Need == 0 { // else wake needs a conversion first
-			return false
-		}
+		return s.ks.Wake(a.Value, s.upkeep.wake) != engine.WakePostponed
 	}
-	return !s.ks.HasSuspended() && s.converter.unit(func() { s.scripts.ConvertValue(a.Value) })
+	return s.converter.convertValue(a.Value)
 }
 
 // retryJob runs the unit of a job again if the value that it needs is soon ready, and reports whether that unit has ended.

@@ -32,7 +32,8 @@ func redisReplication(r *Replication) []Parameter {
 		{Name: "repl-backlog-size", Default: "1mb", Value: Int{To: &r.BacklogSize, Min: 1, Unit: Bytes},
 			Summary: "How much of the stream is kept for a Redis replica that reconnects."},
 		{Name: "repl-backlog-ttl", Default: "3600", Value: Int{To: &r.BacklogTTL},
-			Summary: "Seconds without a Redis replica after which the backlog is freed; 0 for never."},
+			Summary: "Seconds without a Redis replica after which the backlog is freed; 0 for never. " +
+				"It is freed earlier once no replica could resume."},
 		{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Default: "10",
 			Value: Int{To: &r.PingPeriod, Min: 1, Max: maxInt32}, Summary: "Seconds between heartbeats to Redis replicas."},
 		{Name: "repl-timeout", Default: "60", Value: Int{To: &r.Timeout, Min: 1, Max: maxInt32},

@@ -88,6 +88,17 @@ func TestIndexIsBuiltBesideCalls(t *testing.T) {
 		RANK moved cheap 3000 => 2`)
 }
 
+func TestWakeConvertsAboveMaxmemory(t *testing.T) {
+	s, c := serveAlarms(t)
+	c.Want("stock", "FUNCTION LOAD", stock(1, byDue, ""))
+	c.fillWith("call('PUT', 'k', i, i, 2e12 + i)", 3000)
+	c.Want("nil", "WAKE k 2000000001000")
+	c.deployHeld(stock(2, withBoth, ""))
+	s.Advance(1100 * time.Millisecond)
+	check(t, s.CallbackErrors())
+	c.Want("...wake_deadlines:0...", "INFO stats")
+}
+
 // Calls change a table while deployments add, change and remove its indexes, and none lets the previous conversion end first.
 func TestConversionsAgainstModel(t *testing.T) {
 	orders := map[string]func(row [2]int) int{"cheap = {'price'}": func(r [2]int) int { return r[0] },
