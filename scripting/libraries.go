@@ -22,8 +22,9 @@ type libraries struct {
 	neededBy  map[string]map[*library]bool // who requires a name, whether or not it is loaded
 	failed    map[*library]bool            // quarantined
 	modules   map[*library]bool
-	seq       int          // of the newest library
-	keepers   *lua.Keepers // counts their Lua state
+	fromFiles map[*library]bool // of loadmodule lines
+	seq       int               // of the newest library
+	keepers   *lua.Keepers      // counts their Lua state
 	codeBytes int64
 
 	versions  map[string][]*version // by library, the current one last. A list is replaced, never modified
@@ -44,7 +45,7 @@ type journal struct {
 func newLibraries() *libraries {
 	return &libraries{byName: map[string]*library{}, functions: map[string]*function{}, commands: map[string]*customCommand{},
 		neededBy: map[string]map[*library]bool{}, failed: map[*library]bool{}, modules: map[*library]bool{},
-		versions: map[string][]*version{}, trimmable: map[string]bool{}, callbacks: map[string]*function{}}
+		versions: map[string][]*version{}, trimmable: map[string]bool{}, callbacks: map[string]*function{}, fromFiles: map[*library]bool{}}
 }
 
 // remember records the first previous value of name in a map of the journal.
@@ -74,6 +75,8 @@ func (l *libraries) put(lib *library) {
 	}
 	if lib.failed != nil {
 		l.failed[lib] = true
+	} else if lib.fromFile() {
+		l.fromFiles[lib] = true
 	}
 	for _, f := range lib.functions {
 		l.functions[strings.ToLower(f.name)] = f
@@ -105,6 +108,7 @@ func (l *libraries) remove(name string) {
 	lib.watch.Release()
 	delete(l.failed, lib)
 	delete(l.modules, lib)
+	delete(l.fromFiles, lib)
 	l.trimmable[name] = true
 	for _, f := range lib.functions {
 		delete(l.functions, strings.ToLower(f.name))

@@ -1,6 +1,6 @@
 package scripting
 
-// Modules from the files that the configuration names with loadmodule.
+// Modules from the files that the configuration names with loadmodule, and the plain libraries that they require.
 //
 // A file is a deployment that the server makes itself. Its library has a row like any other, and every node runs what that row has. So
 // nodes agree on the code whatever their files say, and a change passes the checks of FUNCTION LOAD. Only the node that owns the libraries
@@ -36,35 +36,51 @@ type ModuleFile struct {
 	Path, Source string
 	Args         []string
 
-	// ReadModuleFile sets these.
-	Library, Module string
+	// ReadModuleFiles sets these.
+	Library, Module string // a plain library has no Module
 	Parameters      []command.ModuleParameter
 
 	refused error // why the last attempt to deploy it failed
 }
 
-// ReadModuleFile loads a file in a runtime of its own, and completes it. It may require the earlier files and the bundle.
-func ReadModuleFile(f ModuleFile, earlier []ModuleFile, bundle func() Bundle) (_ ModuleFile, err error) {
-	f.Source, _, _ = cutFileMark(f.Source)
-	if f.Library, _, err = parseLibrary(f.Source); err != nil {
-		return f, err
-	}
+// ReadModuleFiles loads files in a runtime of their own. They may require each other and the bundle. It returns the good ones, completed,
+// and each after those that it requires. bad has the errors by path. A file that fails only because it requires a bad one is in neither.
+func ReadModuleFiles(files []ModuleFile, bundle func() Bundle) (good []ModuleFile, bad map[string]error) {
+	bad = map[string]error{}
+	byLibrary := map[string]ModuleFile{}
 	var sources []string
-	for _, other := range earlier {
-		if sources = append(sources, other.Source); other.Library == f.Library {
-			return f, fmt.Errorf("the library %s is already loaded from %s", f.Library, other.Path)
+	for _, f := range files {
+		var err error
+		f.Source, _, _ = cutFileMark(f.Source)
+		f.Library, _, err = parseLibrary(f.Source)
+		if other, taken := byLibrary[f.Library]; taken {
+			err = fmt.Errorf("the library %s is already loaded from %s", f.Library, other.Path)
+		}
+		if err != nil {
+			bad[f.Path] = err
+			continue
+		}
+		byLibrary[f.Library], sources = f, append(sources, f.Source)
+	}
+	libs := isolatedRuntime().loader.loadEach(sources, bundle)
+	for _, lib := range libs.all() {
+		f := byLibrary[lib.name]
+		switch required, missing := libs.lacked(lib); {
+		case missing:
+			bad[f.Path] = fmt.Errorf("it requires the library %s, which no loadmodule line provides: add a line for its file", required)
+		case required != "":
+		case lib.failed != nil:
+			bad[f.Path] = lib.failed
+		case lib.module != nil:
+			f.Module, f.Parameters = lib.module.Name, lib.module.Parameters()
+			good = append(good, f)
+		case lib.exports.IsNil() && len(lib.commands) == 0:
+			bad[f.Path] = errors.New("the library does not call redis.register_module, and exports nothing: load it with evald deploy")
+		default:
+			good = append(good, f)
 		}
 	}
-	libs, err := isolatedRuntime().loader.loadIsolated(append(sources, f.Source), bundle)
-	if err != nil {
-		return f, errors.Unwrap(err)
-	}
-	m := libs[len(earlier)].module
-	if m == nil {
-		return f, errors.New("the library does not call redis.register_module: load it with evald deploy")
-	}
-	f.Module, f.Parameters = m.Name, m.Parameters()
-	return f, nil
+	return good, bad
 }
 
 // cutFileMark splits a stored source into the file's text and the digests of those that it has replaced.
@@ -101,10 +117,8 @@ func (l *libraries) deployed() []*library { return slices.DeleteFunc(l.all(), (*
 // countDeployed returns the number of those libraries, and of their functions.
 func (l *libraries) countDeployed() (libraries, functions int) {
 	libraries, functions = len(l.byName), len(l.functions)
-	for lib := range l.modules {
-		if lib.fromFile() {
-			libraries, functions = libraries-1, functions-len(lib.functions)
-		}
+	for lib := range l.fromFiles {
+		libraries, functions = libraries-1, functions-len(lib.functions)
 	}
 	return libraries, functions
 }
@@ -117,8 +131,8 @@ func (ld *loader) file(library string) *ModuleFile {
 	return nil
 }
 
-// OpenModuleFiles loads the files before the store is read, so that the rules of users can name their commands. Loaded puts the stored
-// libraries in their place.
+// OpenModuleFiles loads the files before the store is read, so that the rules of users can name their commands. Each comes after
+// those that it requires. Loaded puts the stored libraries in their place.
 func (r *Runtime) OpenModuleFiles(files []ModuleFile) error {
 	ld := &r.loader
 	ld.files = slices.Clone(files)
@@ -240,8 +254,8 @@ func (ld *loader) filesAside() (list []SetAside) {
 		}
 		list = append(list, SetAside{"loadmodule", f.Path, reason})
 	}
-	for _, lib := range slices.SortedFunc(maps.Keys(ld.libs.modules), byLoadOrder) {
-		if lib.fromFile() && ld.file(lib.name) == nil {
+	for _, lib := range slices.SortedFunc(maps.Keys(ld.libs.fromFiles), byLoadOrder) {
+		if ld.file(lib.name) == nil {
 			list = append(list, SetAside{"loadmodule", lib.name,
 				"this node has no line for it, and runs the stored module: add the line, or remove the module with FUNCTION DELETE"})
 		}

@@ -19,8 +19,8 @@ import (
 
 // moduleFiles are the Lua files of the loadmodule lines. A process reads them once.
 type moduleFiles struct {
-	list   []scripting.ModuleFile // with absolute paths
-	byWord map[string]int         // their indexes, by the names in the lines
+	list   []scripting.ModuleFile // with absolute paths, each after those that it requires
+	byWord map[string]string      // their paths, by the names in the lines
 }
 
 // moduleWords returns the file and the arguments of a line.
@@ -44,47 +44,66 @@ func namesLua(line config.Setting) bool {
 	return len(words) > 0 && project.IsLua(words[0])
 }
 
-// readModuleFiles reads the Lua files that the settings name. An error comes with the good files.
+// readModuleFiles reads the Lua files that the settings name, in whatever order they require each other. An error comes with the good
+// files.
 func readModuleFiles(given []config.Setting) (files moduleFiles, bad error) {
-	files.byWord = map[string]int{}
+	var list []scripting.ModuleFile
+	var lines []config.Setting // the first that names each of them
+	var texts []project.File
+	files.byWord = map[string]string{}
 	for _, line := range given {
 		if !namesLua(line) {
 			continue
 		}
 		words := moduleWords(line)
-		i, err := files.read(line.Locate(words[0]))
-		if err != nil {
-			bad = errors.Join(bad, fmt.Errorf("%s: loadmodule: %w", line.Where, err))
-			continue
+		path, err := filepath.Abs(line.Locate(words[0]))
+		i := indexOfFile(list, path) // an option may repeat a line of the configuration file
+		if i < 0 {
+			var text project.File
+			if err == nil {
+				text, err = readLibrary(path)
+			}
+			if err != nil {
+				bad = errors.Join(bad, fmt.Errorf("%s: loadmodule: %w", line.Where, err))
+				continue
+			}
+			i = len(list)
+			list, lines, texts = append(list, scripting.ModuleFile{Path: path, Source: text.Source}), append(lines, line), append(texts, text)
 		}
-		files.byWord[words[0]], files.list[i].Args = i, append(files.list[i].Args, words[1:]...)
+		files.byWord[words[0]], list[i].Args = path, append(list[i].Args, words[1:]...)
 	}
+	if len(list) == 0 {
+		return files, bad
+	}
+	good, failed := scripting.ReadModuleFiles(list, sharedBundle)
+	for i, f := range list {
+		if err := failed[f.Path]; err != nil {
+			bad = errors.Join(bad, fmt.Errorf("%s: loadmodule: %w", lines[i].Where, locateFailure(f.Path, texts[i], err)))
+		}
+	}
+	files.list = good
 	return files, bad
 }
 
-// read adds a file, and returns its index. An option may repeat one that the configuration file names.
-func (files *moduleFiles) read(path string) (_ int, err error) {
-	if path, err = filepath.Abs(path); err != nil {
-		return 0, err
-	}
-	if i := slices.IndexFunc(files.list, func(f scripting.ModuleFile) bool { return f.Path == path }); i >= 0 {
-		return i, nil
-	}
+func indexOfFile(list []scripting.ModuleFile, path string) int {
+	return slices.IndexFunc(list, func(f scripting.ModuleFile) bool { return f.Path == path })
+}
+
+// readLibrary reads a file with its includes.
+func readLibrary(path string) (project.File, error) {
 	_, file, err := project.ReadFile(path)
-	if err != nil {
-		return 0, err
-	} else if project.LibraryName(file.Source) == "" {
-		return 0, fmt.Errorf("%s is no library: its first line must be #!lua name=NAME", path)
+	if err == nil && project.LibraryName(file.Source) == "" {
+		err = fmt.Errorf("%s is no library: its first line must be #!lua name=NAME", path)
 	}
-	f, err := scripting.ReadModuleFile(scripting.ModuleFile{Path: path, Source: file.Source}, files.list, sharedBundle)
-	if err == nil {
-		files.list = append(files.list, f)
-		return len(files.list) - 1, nil
-	}
+	return file, err
+}
+
+// locateFailure adds the file to the error with which it has failed to load, and the original line if the error has one.
+func locateFailure(path string, file project.File, err error) error {
 	if at, _, ok := project.Locate(file.Path, file.Source, err.Error()); ok {
-		return 0, fmt.Errorf("%s does not load: %s", path, file.Relocate(at))
+		return fmt.Errorf("%s does not load: %s", path, file.Relocate(at))
 	}
-	return 0, fmt.Errorf("%s: %s", path, strings.TrimPrefix(err.Error(), "ERR "))
+	return fmt.Errorf("%s: %s", path, strings.TrimPrefix(err.Error(), "ERR "))
 }
 
 // ModuleLines returns the Arguments with which another server loads the same Lua modules. Call Parameters first.
@@ -101,10 +120,7 @@ func (files moduleFiles) find(line config.Setting) *scripting.ModuleFile {
 		return nil
 	}
 	word := moduleWords(line)[0]
-	i, ok := files.byWord[word]
-	if !ok { // CONFIG REWRITE has added the line
-		i = slices.IndexFunc(files.list, func(f scripting.ModuleFile) bool { return f.Path == word })
-	}
+	i := indexOfFile(files.list, cmp.Or(files.byWord[word], word)) // a line that CONFIG REWRITE has added has the path
 	if i < 0 {
 		return nil
 	}
@@ -144,6 +160,9 @@ func (files moduleFiles) give(line config.Setting, table *command.Table, params 
 
 // declaredParameter returns the parameter that an argument names, as MAX_SIZE names ring.max-size.
 func declaredParameter(f *scripting.ModuleFile, argument string) (command.ModuleParameter, error) {
+	if f.Module == "" {
+		return command.ModuleParameter{}, fmt.Errorf("the library %s is no module, and takes no arguments", f.Library)
+	}
 	var names []string
 	for _, p := range f.Parameters {
 		names = append(names, p.Name[len(f.Module)+1:])

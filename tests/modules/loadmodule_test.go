@@ -142,6 +142,7 @@ func TestRefusedLayoutKeepsTheTriggers(t *testing.T) {
 func TestLoadmoduleStopsTheStart(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	good := writeIn(t, dir, "tally.lua", tally)
+	const onlyFunction = "#!lua name=plain\nredis.register_function('f', function() end)"
 	for line, want := range map[string]string{
 		dir + "/none.lua":                         "line 1: loadmodule: .*none.lua: no such file",
 		dir + "/other.so":                         "docs/build/replace-a-module.md",
@@ -151,7 +152,7 @@ func TestLoadmoduleStopsTheStart(t *testing.T) {
 		writeIn(t, dir, "script.lua", "return 1"): "script.lua is no library",
 		writeIn(t, dir, "broken.lua", edited("local loud =", "local = ")): "broken.lua:4",
 		writeIn(t, dir, "taken.lua", edited("TALLYTEXT", "GET")):          "Command get already exists",
-		writeIn(t, dir, "plain.lua", "#!lua name=plain\nredis.export{}"):  "does not call redis.register_module",
+		writeIn(t, dir, "plain.lua", onlyFunction):                        "exports nothing: load it with evald deploy",
 		good + "\nloadmodule " + writeIn(t, dir, "copy.lua", tally):       "the library tally is already loaded from",
 	} {
 		proctest.Tool(t, bin, "!"+want, "serve", "--in-memory", "--addr", proctest.FreeAddr(t),
