@@ -19,11 +19,12 @@ import (
 // like any other command.
 type customCommand struct {
 	function
-	spec      command.Spec
-	signature *signature.Signature // nil unless it is a module's
-	merge     lua.Value            // nil unless it runs on all shards
-	fifo      bool                 // see command.Block.Roles
-	prepared  *module.Command      // nil before its first call
+	spec       command.Spec
+	signature  *signature.Signature // nil unless it is a module's
+	merge      lua.Value            // nil unless it runs on all shards
+	fifo       bool                 // see command.Block.Roles
+	prepared   *module.Command      // nil before its first call
+	declaredAt []int                // the lines of the calls that have led to module.command, outermost first
 }
 
 // isSub reports whether it is a subcommand, which is in the command table as a part of its container.

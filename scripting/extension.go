@@ -169,6 +169,7 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 	}
 	cmd.callback = d.Get("callback", lua.KindFunction)
 	d.Require(!cmd.callback.IsNil(), "callback is required")
+	cmd.declaredAt = c.LinesIn(lib.proto)
 	if errors := d.Get("errors", lua.KindTable).Table(); errors != nil {
 		cmd.signature.Errors = map[string]string{}
 		luaarg.Each(errors, func(k, v lua.Value) {

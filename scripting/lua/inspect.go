@@ -77,6 +77,26 @@ func (v Value) Upvalues(yield func(name string, v Value) bool) {
 // Proto returns the code of the Lua function v.
 func (v Value) Proto() *Proto { return (*closure)(v.p).p }
 
+// LineIn returns the line on which v is defined, or 0 unless it is a Lua function of the chunk.
+func (v Value) LineIn(chunk *Proto) int {
+	if v.n != tagFunction || v.Proto().chunk() != chunk {
+		return 0
+	}
+	return v.Proto().lineDefined
+}
+
+// LinesIn returns the current lines of the chunk's functions on the call stack, outermost first.
+func (c *Call) LinesIn(chunk *Proto) (lines []int) {
+	t := c.t
+	t.showCalls()
+	for i := 1; i <= t.depth; i++ {
+		if cl := t.ci[i].cl; cl != nil && cl.p.chunk() == chunk {
+			lines = append(lines, t.currentLine(i))
+		}
+	}
+	return lines
+}
+
 // DefinedIn reports whether v is a Lua function that stands directly in the code of p.
 func (v Value) DefinedIn(p *Proto) bool {
 	return v.n == tagFunction && slices.Contains(p.protos, (*closure)(v.p).p)
