@@ -50,6 +50,8 @@ type App struct {
 	Codecs func(libraries []byte) (engine.ModuleCodecs, error)
 	// InspectModules loads the modules among some libraries, without a server.
 	InspectModules func(sources []string) ([]*scripting.Inspected, error)
+	// Bundle, if set, returns the bundled libraries, which a project's libraries may require.
+	Bundle func() scripting.Bundle
 	// Local starts a server in this process.
 	Local func(o LocalOptions) (LocalServer, error)
 	// LocalConsole, if set, serves the web console of a server from Local on a loopback port. Port 0 means any free one.

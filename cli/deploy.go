@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/project"
 )
 
@@ -104,9 +105,6 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		scripts = unloadedScripts(p, primaries)
 	}
 	changed, err := a.changes(c, p, primaries, scripts)
-	if err == nil {
-		err = a.refuseBreaking(c, a.breakingChanges(primaries, changed))
-	}
 	if err != nil {
 		return err
 	}
@@ -150,7 +148,7 @@ func (a *App) deployLibraries(dir string, primaries []*deployTarget, changed []p
 	return nil
 }
 
-// changes returns the libraries that are to be loaded, and shows what changes.
+// changes returns the libraries that are to be loaded, and shows what changes. It fails if the checks refuse them.
 func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTarget, scripts []project.File) (
 	changed []project.File, err error,
 ) {
@@ -168,19 +166,23 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 	if len(changed)+len(scripts) == 0 {
 		fmt.Fprintln(a.Out, "nothing to change: the server has this code")
 	}
+	transitions := a.transitions(primaries, changed)
 	for _, lib := range changed {
-		showChange(a.Out, lib, primaries[0].libraries[lib.Name], c.Bool("diff"))
+		showChange(a.Out, lib, transitions[0].before[lib.Name], transitions[0].after[lib.Name], c.Bool("diff"))
 	}
 	showScripts(a.Out, scripts)
 	if len(scripts) > 0 {
 		warnOfNames(a.Out, p.Scripts)
 	}
-	if !primaries[0].redis {
-		warnOfOrphans(a.Out, primaries[0].conn, changed)
+	if !primaries[0].redis && len(changed) > 0 {
+		warnOfOrphans(a.Out, primaries[0].conn, transitions[0])
 		a.showGainedFlags(primaries[0], changed)
 	}
 	if !c.Bool("back") && !c.Bool("unchecked") {
 		err = a.refuseProblems(p, primaries)
+	}
+	if err == nil {
+		err = a.refuseBreaking(c, breakingChanges(a.Out, transitions))
 	}
 	return changed, err
 }
@@ -246,28 +248,28 @@ func (a *App) rehearse(dir string, primaries []*deployTarget, libs, scripts []pr
 // shownLines is how many lines of a difference are shown without --diff.
 const shownLines = 20
 
-// showChange prints which functions a library gets and loses, and the lines that change.
-func showChange(w io.Writer, lib project.File, old loadedLibrary, all bool) {
-	if old.source == "" {
+// showChange prints which functions, commands and callbacks a library gets and loses, and the lines that change.
+func showChange(w io.Writer, lib project.File, old, now scripting.Registered, all bool) {
+	if old.Source == "" {
 		fmt.Fprintf(w, "%s is new (%s)\n", lib.Name, lib.Path)
 		return
 	}
 	fmt.Fprintf(w, "%s changes (%s)", lib.Name, lib.Path)
-	now := functionsIn(lib.Source)
-	had, has := setOf(old.functions), setOf(now)
-	quoted := setOf(strings.Split(lib.Source, "'")) // a superset of the strings in single quotes
-	for _, name := range now {
-		if !had[name] {
-			fmt.Fprintf(w, "  +%s", name)
+	showOnly := func(sign string, names, others []string) {
+		shared := setOf(others)
+		for _, name := range names {
+			if !shared[name] {
+				fmt.Fprint(w, "  ", sign, name)
+			}
 		}
 	}
-	for _, name := range old.functions {
-		if !has[name] && !quoted[name] {
-			fmt.Fprintf(w, "  -%s", name)
-		}
+	if now.Err == nil {
+		had, has := registeredNames(old), registeredNames(now)
+		showOnly("+", has, had)
+		showOnly("-", had, has)
 	}
 	fmt.Fprintln(w)
-	lines := strings.Split(strings.TrimSuffix(string(diff.Diff("old", []byte(old.source), "new", []byte(lib.Source))), "\n"), "\n")
+	lines := strings.Split(strings.TrimSuffix(string(diff.Diff("old", []byte(old.Source), "new", []byte(lib.Source))), "\n"), "\n")
 	lines = lines[min(3, len(lines)):] // they name the files
 	more := 0
 	if !all && len(lines) > shownLines {
@@ -287,7 +289,7 @@ func takenBy(refusal string, primaries []*deployTarget) string {
 	if m := takenName.FindStringSubmatch(refusal); m != nil {
 		for _, s := range primaries {
 			for name, lib := range s.libraries {
-				if slices.Contains(lib.functions, m[1]) {
+				if slices.ContainsFunc(lib.functions, func(f scripting.RegisteredFunction) bool { return f.Name == m[1] }) {
 					return fmt.Sprintf(" in the library %s of %s", name, s.addr)
 				}
 			}
@@ -357,12 +359,16 @@ func (s *deployTarget) warnOfUnreadable(w io.Writer, libs []project.File) {
 	}
 }
 
-// functionsIn returns the names of the functions that a library registers, as far as they stand in its source.
-func functionsIn(source string) (names []string) {
-	for _, m := range registered.FindAllStringSubmatch(source, -1) {
-		if !strings.HasPrefix(m[0], "name") { // else it names a command, a module or a type
-			names = append(names, m[1])
-		}
+// registeredNames returns the names of a library's functions, commands and callbacks.
+func registeredNames(lib scripting.Registered) (names []string) {
+	for _, f := range lib.Functions {
+		names = append(names, f.Name)
+	}
+	for _, c := range lib.Commands {
+		names = append(names, c.Name)
+	}
+	for _, cb := range lib.Callbacks {
+		names = append(names, cb.Name)
 	}
 	return names
 }

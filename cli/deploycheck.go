@@ -7,10 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"io"
+	"maps"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripting/project/breaking"
 	"github.com/evald/evald/scripting/project/luatest"
@@ -70,31 +73,58 @@ func (a *App) refuseBreaking(c *cli.Context, changes []string) error {
 	return nil
 }
 
-// breakingChanges compares libs with the libraries that they replace on each primary.
-func (a *App) breakingChanges(primaries []*deployTarget, libs []project.File) (changes []string) {
-	var next []breaking.Library
-	compared, listed := map[string]bool{}, map[string]bool{}
+// A transition has what all libraries of a primary register before and after a deployment, by name.
+type transition struct {
+	before, after map[string]scripting.Registered
+}
+
+// transitions loads the code of each primary as it is, and as it would be with libs. Primaries with the same code share an entry, and
+// the first entry is that of the first primary.
+func (a *App) transitions(primaries []*deployTarget, libs []project.File) (list []transition) {
+	var seen []map[string]string
 	for _, s := range primaries {
-		var served []breaking.Library
-		var sources strings.Builder
-		for _, lib := range libs {
-			if old, ok := s.libraries[lib.Name]; ok {
-				served = append(served, breaking.Library{Source: old.source, Functions: old.flags})
-				sources.WriteString(old.source)
-			}
-		}
-		if len(served) == 0 || compared[sources.String()] {
+		served := librarySources(s.libraries)
+		if len(libs) == 0 || slices.ContainsFunc(seen, func(other map[string]string) bool { return maps.Equal(other, served) }) {
 			continue
 		}
-		compared[sources.String()] = true
-		if next == nil {
-			// The trial reveals the names and flags that the code computes. If it fails, only the sources are compared.
-			loaded, _, _ := a.trialLoad(s.libraries, byName("", libs))
-			for _, lib := range libs {
-				next = append(next, breaking.Library{Source: lib.Source, Functions: loaded[lib.Name].flags})
+		seen = append(seen, served)
+		next := maps.Clone(served)
+		for _, lib := range libs {
+			next[lib.Name] = lib.Source
+		}
+		t := transition{a.readRegistered(served), a.readRegistered(next)}
+		for name, lib := range t.before {
+			if listed := s.libraries[name]; lib.Err != nil && len(listed.functions) > 0 { // it loads only on its server
+				lib.Functions = listed.functions
+				t.before[name] = lib
 			}
 		}
-		for _, change := range breaking.Between(served, next) {
+		list = append(list, t)
+	}
+	return list
+}
+
+// readRegistered loads libraries in the order of their names, so that the same one fails each time if two of them clash.
+func (a *App) readRegistered(sources map[string]string) map[string]scripting.Registered {
+	var list []string
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		list = append(list, sources[name])
+	}
+	return scripting.ReadRegistered(list, a.Bundle)
+}
+
+// breakingChanges returns the changes of all transitions, each once. It warns on w of the libraries that it cannot compare.
+func breakingChanges(w io.Writer, transitions []transition) (changes []string) {
+	listed := map[string]bool{}
+	for _, t := range transitions {
+		for _, name := range slices.Sorted(maps.Keys(t.before)) {
+			old, now := t.before[name], t.after[name]
+			if now.Err != nil && (old.Err == nil || old.Source != now.Source) && !listed[name] {
+				listed[name] = true
+				fmt.Fprintf(w, "warning: %s is not checked for breaking changes, because it does not load here: %s\n", name, loadFailure(now.Err))
+			}
+		}
+		for _, change := range breaking.Between(t.before, t.after) {
 			if !listed[change] {
 				changes, listed[change] = append(changes, change), true
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/internal/ctxtime"
 	"github.com/evald/evald/internal/wire/respclient"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/project"
 )
 
@@ -31,8 +32,7 @@ type deployTarget struct {
 
 type loadedLibrary struct {
 	source    string
-	functions []string
-	flags     map[string][]string // by function
+	functions []scripting.RegisteredFunction
 	ownership remote.Ownership
 }
 
@@ -48,15 +48,14 @@ func (s *deployTarget) open() error {
 	s.libraries = map[string]loadedLibrary{}
 	for _, e := range v.Array() {
 		lib := respclient.Fields(e)
-		l := loadedLibrary{source: lib["library_code"].String(), flags: map[string][]string{}}
+		l := loadedLibrary{source: lib["library_code"].String()}
 		for _, f := range lib["functions"].Array() {
 			fields := respclient.Fields(f)
 			var flags []string
 			for _, flag := range fields["flags"].Array() {
 				flags = append(flags, flag.String())
 			}
-			name := fields["name"].String()
-			l.functions, l.flags[name] = append(l.functions, name), flags
+			l.functions = append(l.functions, scripting.RegisteredFunction{Name: fields["name"].String(), Flags: flags})
 		}
 		s.libraries[lib["library_name"].String()] = l
 	}

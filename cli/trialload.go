@@ -112,8 +112,17 @@ func (a *App) restoreLibraries(conn *respclient.Client, libs map[string]sourceFi
 
 func loadProblem(file sourceFile, refusal error) *problem {
 	f, _, _ := project.Locate(file.path, file.source, refusedLibrary.ReplaceAllString(refusal.Error(), "ERR "))
-	text := strings.TrimPrefix(strings.TrimPrefix(f.Text, "ERR Error registering functions: "), "ERR ")
-	return &problem{file, check.Finding{Line: max(f.Line, 1), Column: max(f.Column, 1), Rule: "load", Text: text}}
+	return &problem{file, check.Finding{Line: max(f.Line, 1), Column: max(f.Column, 1), Rule: "load", Text: withoutLoadPrefix(f.Text)}}
+}
+
+// loadFailure returns why a library does not load, without the place.
+func loadFailure(err error) string {
+	f, _, _ := project.Locate("", "", err.Error())
+	return withoutLoadPrefix(f.Text)
+}
+
+func withoutLoadPrefix(text string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(text, "ERR Error registering functions: "), "ERR ")
 }
 
 // byName returns the libraries of a directory as trialLoad takes them.

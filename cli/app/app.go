@@ -53,7 +53,7 @@ func Run() int {
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(),
-		Local: local, LocalConsole: localConsole, InspectModules: server.InspectModules,
+		Local: local, LocalConsole: localConsole, InspectModules: server.InspectModules, Bundle: server.Bundle,
 		Commands: server.Commands, Codecs: server.Codecs, Recover: recoverNode,
 		RecoverShards: recoverShards, CheckShards: checkShards, ReadConfig: readConfig}
 	return app.Run(ctx, os.Args)

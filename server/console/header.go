@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/scripting/check"
-	"github.com/evald/evald/scripting/project/breaking"
 	"github.com/evald/evald/scripts"
 )
 
@@ -99,14 +98,4 @@ func formFields(params []scripts.Param) []formField {
 		fields = append(fields, f)
 	}
 	return fields
-}
-
-// breaking answers with the changes between two sources of a library that would break running callers.
-func (c *Console) breaking(w http.ResponseWriter, r *http.Request, _ *session) {
-	var ask struct{ Served, Source string }
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&ask); err != nil {
-		fail(w, http.StatusBadRequest, err)
-		return
-	}
-	answer(w, append([]string{}, breaking.Changes(ask.Served, ask.Source)...))
 }

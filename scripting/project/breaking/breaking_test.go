@@ -5,10 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripts"
 )
 
 const shebang = "#!lua name=shop\n"
+
+// changes compares two sources of a library.
+func changes(served, next string) []string { return Between(load(served), load(next)) }
+
+func load(sources ...string) map[string]scripting.Registered {
+	return scripting.ReadRegistered(sources, nil)
+}
 
 // library returns a library with the function f. The fields of its header are separated by semicolons.
 func library(fields string) string {
@@ -69,7 +77,7 @@ func TestHeaders(t *testing.T) {
 		{"reply [a] (string)", "reply nil never; reply a (string)", ""},
 		{"reply nil never; reply a (string)", "reply [a] (string)", ""},
 	} {
-		got := strings.ReplaceAll(strings.Join(Changes(library(c.old), library(c.now)), "; "), "f: ", "")
+		got := strings.ReplaceAll(strings.Join(changes(library(c.old), library(c.now)), "; "), "f: ", "")
 		if got != c.want {
 			t.Errorf("from %q to %q:\n got %q\nwant %q", c.old, c.now, got, c.want)
 		}
@@ -82,22 +90,24 @@ func TestRegistrations(t *testing.T) {
 	}
 	const plain = "redis.register_function('get', function() end)"
 	loop := func(name string) string {
-		return "for _, n in ipairs{'" + name + "'} do redis.register_function(n, function() end) end"
+		return "for _, n in redis.lua.ipairs{'" + name + "'} do redis.register_function(n, function() end) end"
 	}
 	for _, c := range []struct{ old, now, want string }{
-		{plain, "-- " + plain, "get: the function was removed"},
+		{plain, "redis.export{} -- " + plain, "get: the function was removed"},
 		{flagged("{'no-writes'}"), plain, "get: the flag no-writes was removed"},
 		{flagged("{'allow-cross-slot-keys'}"), flagged("{}"), "get: the flag allow-cross-slot-keys was removed"},
 		{plain, flagged("{'no-cluster'}"), "get: the flag no-cluster was added"},
-		{plain, loop("put"), "get: the function seems to be removed"},
+		{plain, loop("put"), "get: the function was removed"},
 		{"-- @name get\n-- @reply a (ms)\n" + loop("get"), "-- @name get\n-- @reply a (s)\n" + loop("get"), "get: reply value a changed"},
 		{plain, loop("get"), ""},
 		{plain, flagged("{'no-writes'}"), ""},
-		{flagged("{'no-writes'}"), flagged("compute()"), ""},
+		{flagged("{'no-writes'}"), flagged("{'no-' .. 'writes'}"), ""},
+		{flagged("{'no-writes'}"), flagged("{'allow-' .. 'oom'}"), "get: the flag no-writes was removed"},
+		{plain, "if false then " + plain + " end redis.export{}", "get: the function was removed"},
 		{plain, "local add = server.register_function\nadd('GET', function() end)", ""},
 		{plain, "end", ""},
 	} {
-		got := Changes(shebang+c.old, shebang+c.now)
+		got := changes(shebang+c.old, shebang+c.now)
 		if len(got) != min(len(c.want), 1) || len(got) > 0 && !strings.HasPrefix(got[0], c.want) {
 			t.Errorf("from %q to %q: got %q, want %q", c.old, c.now, got, c.want)
 		}
@@ -105,45 +115,61 @@ func TestRegistrations(t *testing.T) {
 }
 
 func TestCommands(t *testing.T) {
-	const module = "local m = redis.register_module{name = 'ring', version = 1}\n"
-	command := func(syntax string) string {
-		return module + "m.command{syntax = '" + syntax + "', callback = function() end}"
-	}
-	named := func(options string) string {
-		return module + "m.command{syntax = 'RING.GET key', options = " + options + "}"
-	}
-	const plain = "redis.register_command{name = 'ring.get', callback = function() end}"
-	loop := func(syntax string) string {
-		return module + "for _, s in ipairs{'" + syntax + "'} do m.command{syntax = s} end"
+	const module = `local m = redis.register_module{name = 'ring', version = 1}
+local function declare(syntax, options, flags)
+  m.command{syntax = syntax, options = options, flags = flags, callback = function() end}
+end
+`
+	command := func(syntax string) string { return module + "declare('" + syntax + "')" }
+	named := func(options string) string { return module + "declare('RING.GET key', " + options + ")" }
+	flagged := func(flags string) string { return module + "declare('RING.GET key', nil, {" + flags + "})" }
+	replying := func(reply string) string { return module + "-- @reply " + reply + "\ndeclare('RING.GET key')" }
+	plain := func(fields string) string {
+		return "redis.register_command{name = 'ring.get', callback = function() end, " + fields + "}"
 	}
 	for _, c := range []struct{ old, now, want string }{
 		{command("RING.GET key"), module, "RING.GET: the command was removed"},
-		{plain, "", "RING.GET: the command was removed"},
+		{command("RING.GET key"), module + "-- declare('RING.GET key')", "RING.GET: the command was removed"},
+		{plain(""), module, "RING.GET: the command was removed"},
 		{named("{'[NX]', '[EX s]'}"), named("{'[NX]'}"), `RING.GET: the arguments changed from "key [NX] [EX s]" to "key [NX]"`},
-		{command("RING.GET key [NX] [EX s]"), named("{'[NX]', '[GET] [EX s]'}"), ""},
-		{named("{'[NX]'}"), named("{string.upper('[nx]')}"), ""},
+		{named("{'[NX]'}"), named("{'[NX]', '<L|R>'}"), "RING.GET: the arguments changed"},
 		{command("RING|GET key"), command("RING|PUT key"), "RING|GET: the command was removed"},
-		{command("RING.GET key"), loop("RING.PUT key"), "RING.GET: the command seems to be removed"},
 		{command("RING.GET key a b"), command("RING.GET key b a"), `RING.GET: the arguments changed from "key a b" to "key b a"`},
 		{command("RING.GET"), command("RING.GET key"), "RING.GET: the arguments changed"},
 		{command("RING.GET key [NX]"), command("RING.GET key"), "RING.GET: the arguments changed"},
 		{command("RING.GET key [a]"), command("RING.GET key [b] [a]"), "RING.GET: the arguments changed"},
-		{module + "m.command{syntax = 'RING.GET key', flags = {'no-writes'}}", command("RING.GET key"), "RING.GET: the flag no-writes"},
-		{command("RING.GET key [LIMIT n [OFFSET m]]"), command("ring.get  key [SIZE n:integer] [LIMIT n [OFFSET m]] [a b]"), ""},
-		{command("RING.GET key"), loop("RING.GET key"), ""},
-		{plain, command("RING.GET key"), ""},
+		{command("RING.GET key [A] v [B]"), command("RING.GET key [B] v [A]"), "RING.GET: the arguments changed"},
+		{command("RING.GET key:string n:count (a b:X|Y)... <L|R> [T t]..."), command("RING.GET key"),
+			`RING.GET: the arguments changed from "key:string n:count (a b:X|Y)... <L | R> [T t]..." to "key"`},
+		{flagged("'no-writes'"), flagged(""), "RING.GET: the flag no-writes was removed"},
+		{flagged(""), flagged("'blocking'"), "RING.GET: the flag blocking was added"},
+		{flagged(""), flagged("'no-repeats'"), "RING.GET: the flag no-repeats was added"},
+		{replying("n (ms)"), replying("n (s)"), "RING.GET: reply value n changed its type"},
+		{plain("arity = -2"), plain("arity = -3"), "RING.GET: the arity changed from -2 to -3"},
+		{plain("arity = -2"), plain("arity = 2"), "RING.GET: the arity changed from -2 to 2"},
+		{plain("arity = 2"), command("RING.GET key n"), "RING.GET: the arity changed from 2 to 3"},
+		{plain("keys = {first = 1}"), plain("keys = {first = 2}"), "RING.GET: other arguments are now its keys"},
+
+		{command("RING.GET key [NX] [EX s]"), named("{'[NX]', '[GET] [EX s]'}"), ""},
+		{named("{'[NX]', '[EX s]'}"), named("{'[EX s]', '[' .. 'NX]'}"), ""},
+		{command("RING.GET key [LIMIT n [OFFSET m]]"), command("ring.get  key:key [SIZE n2:integer] [LIMIT n [OFFSET m]] [a b]"), ""},
+		{flagged("'no-writes'"), flagged("'no-writes', 'blocking'"), ""},
+		{command("RING.GET key"), replying("n (s)"), ""},
+		{plain("arity = 3, keys = {first = 1}"), plain("arity = -2, keys = {first = 1}, flags = {'no-writes'}"), ""},
+		{plain(""), command("RING.GET key"), ""},
 		{module, command("RING.GET key"), ""},
 	} {
-		got := Changes(shebang+c.old, shebang+c.now)
-		if len(got) != min(len(c.want), 1) || len(got) > 0 && !strings.HasPrefix(got[0], c.want) {
-			t.Errorf("from %q to %q: got %q, want %q", c.old, c.now, got, c.want)
+		next := load(shebang + c.now)
+		got := Between(load(shebang+c.old), next)
+		if err := next["shop"].Err; err != nil || len(got) != min(len(c.want), 1) || len(got) > 0 && !strings.HasPrefix(got[0], c.want) {
+			t.Errorf("from %q to %q: got %q and the error %v, want %q", c.old, c.now, got, err, c.want)
 		}
 	}
 }
 
 func TestFunctionMoves(t *testing.T) {
-	served := []Library{{Source: library("reply a (ms)"), Functions: map[string][]string{"f": nil, "computed": nil}}}
-	got := Between(served, []Library{{Source: shebang}, {Source: library("reply a (s)")}})
+	served := load(library("reply a (ms)") + "redis.register_function('com' .. 'puted', function() end)")
+	got := Between(served, load(shebang+"redis.export{}", strings.Replace(library("reply a (s)"), "shop", "other", 1)))
 	want := []string{"computed: the function was removed", "f: reply value a changed its type from (ms) to (s)"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -152,10 +178,10 @@ func TestFunctionMoves(t *testing.T) {
 
 func TestBundledLibraries(t *testing.T) {
 	for _, lib := range scripts.Libraries() {
-		if got := Changes(lib.Source, lib.Source); got != nil {
+		if got := changes(lib.Source, lib.Source); got != nil {
 			t.Errorf("%s is not compatible with itself: %q", lib.Name, got)
 		}
-		if got := Changes(lib.Source, shebang); len(got) <= len(lib.Functions) { // and the one for its version
+		if got := Between(load(lib.Source), nil); len(got) <= len(lib.Functions) { // and the one for its version
 			t.Errorf("%s: %d functions removed, want more than %d", lib.Name, len(got), len(lib.Functions))
 		}
 	}

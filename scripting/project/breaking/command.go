@@ -1,148 +1,79 @@
 package breaking
 
-// This file compares the commands that libraries add. A command has no header: the syntax of module.command describes its arguments,
-// and nothing describes its reply.
+// This file compares the commands that libraries add. The syntax of module.command describes a command's arguments, and a header may
+// describe its reply. Of redis.register_command, only the arity and the places of the keys are known.
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
-	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripts"
 )
 
-// command is what the source tells about a command.
-type command struct {
-	function
-	terms []string // of its syntax and options, after the name; nil for redis.register_command, and if they are computed
+// addedCommand is what the callers of a command can rely on.
+type addedCommand struct {
+	scripting.RegisteredCommand
+	header *scripts.Header // nil if it has none
 }
 
-// readCommands returns the commands by upper-case name, and reports whether the code computes the name of any other.
-func readCommands(libs []Library) (commands map[string]*command, computed bool) {
-	commands = map[string]*command{}
-	for _, lib := range libs {
-		tree, err := syntax.Parse(lib.Source, "library")
-		if err != nil {
-			continue
-		}
-		syntax.Walk(tree.Main, func(n syntax.Node) bool {
-			call, ok := n.(*syntax.Call)
-			if !ok || len(call.Args) != 1 {
-				return true
-			}
-			field := declaringField(call.Func)
-			if field == "" {
-				return true
-			}
-			declared, flags := registration(call.Args[0], field)
-			terms := splitTerms(declared)
-			if len(terms) == 0 {
-				computed = true
-				return true
-			}
-			c := &command{function: function{name: strings.ToUpper(terms[0]), flags: flags}}
-			if options, known := optionTerms(call.Args[0]); field == "syntax" && known {
-				c.terms = append(terms[1:], options...)
-			}
-			commands[c.name] = c
-			return true
-		})
+func compareCommands(old, now *addedCommand) []string {
+	changes := compareFlags(old.Flags, now.Flags, "calls from read-only scripts")
+	if gained(old.Flags, now.Flags, "blocking") && !slices.Contains(now.Flags, "no-writes") {
+		changes = append(changes, "the flag blocking was added, so calls with a call id would fail")
 	}
-	return commands, computed
+	if gained(old.Flags, now.Flags, "no-repeats") {
+		changes = append(changes, "the flag no-repeats was added, so calls that repeat an option would fail")
+	}
+	switch {
+	case old.Terms != nil && now.Terms != nil:
+		if !extends(now.Terms, old.Terms) {
+			changes = append(changes, fmt.Sprintf("the arguments changed from %q to %q", scripting.FormatTerms(old.Terms),
+				scripting.FormatTerms(now.Terms)))
+		}
+	case old.Arity != -1 && (least(now.Arity) > least(old.Arity) || now.Arity > 0 && now.Arity != old.Arity): // -1 promises nothing
+		changes = append(changes, fmt.Sprintf("the arity changed from %d to %d", old.Arity, now.Arity))
+	case old.Terms == nil && now.Terms == nil && len(old.Keys) > 0 && !slices.EqualFunc(old.Keys, now.Keys, samePlaces):
+		changes = append(changes, "other arguments are now its keys")
+	}
+	return append(changes, compareHeaders(onlyReply(old.header), onlyReply(now.header))...)
 }
 
-// optionTerms returns the terms of the named options in the argument of module.command, and false if they are computed.
-func optionTerms(description syntax.Expr) (terms []string, known bool) {
-	t, ok := syntax.Follow(description).(*syntax.Table)
-	if !ok {
-		return nil, false
-	}
-	for _, f := range t.Fields {
-		if f.Key == nil || constant(f.Key) != "options" {
-			continue
-		}
-		groups, ok := syntax.Follow(f.Value).(*syntax.Table)
-		if !ok || slices.ContainsFunc(groups.Fields, func(g syntax.Field) bool { return constant(g.Value) == "" }) {
-			return nil, false
-		}
-		for _, group := range groups.Fields {
-			terms = append(terms, splitTerms(constant(group.Value))...)
-		}
-	}
-	return terms, true
+// least returns the number of words that a call with that arity needs.
+func least(arity int) int { return max(arity, -arity) }
+
+func samePlaces(a, b command.KeySpec) bool {
+	a.Use = b.Use
+	return a == b
 }
 
-// declaringField returns the field that names the command in a call of callee, or "" if the call adds no command.
-func declaringField(callee syntax.Expr) string {
-	if path := syntax.Path(callee); path == "redis.register_command" || path == "server.register_command" {
-		return "name"
+// onlyReply returns a header without its keys and arguments, which only document a command.
+func onlyReply(h *scripts.Header) *scripts.Header {
+	if h == nil {
+		return nil
 	}
-	if index, ok := syntax.Follow(callee).(*syntax.Index); ok && constant(index.Key) == "command" {
-		if module, ok := syntax.Follow(index.X).(*syntax.Call); ok && strings.HasSuffix(syntax.Path(module.Func), ".register_module") {
-			return "syntax"
-		}
-	}
-	return ""
-}
-
-// splitTerms splits a syntax at the spaces outside brackets.
-func splitTerms(declared string) (terms []string) {
-	depth := 0
-	for _, word := range strings.Fields(declared) {
-		if depth > 0 {
-			terms[len(terms)-1] += " " + word
-		} else {
-			terms = append(terms, word)
-		}
-		for _, c := range word {
-			switch c {
-			case '[', '(', '<':
-				depth++
-			case ']', ')', '>':
-				depth--
-			}
-		}
-	}
-	return terms
-}
-
-func compareCommands(served, next []Library, mentions func(name string) bool) (changes []string) {
-	before, _ := readCommands(served)
-	after, computed := readCommands(next)
-	for _, name := range slices.Sorted(maps.Keys(before)) {
-		old, now := before[name], after[name]
-		var found []string
-		switch {
-		case now != nil:
-			found = compareFlags(&old.function, &now.function, "calls from read-only scripts")
-			if old.terms != nil && now.terms != nil && !extends(now.terms, old.terms) {
-				found = append(found, fmt.Sprintf("the arguments changed from %q to %q", strings.Join(old.terms, " "), strings.Join(now.terms, " ")))
-			}
-		case computed && mentions(name):
-		case computed:
-			found = []string{"the command seems to be removed: the new code computes its command names, and does not mention this one"}
-		default:
-			found = []string{"the command was removed"}
-		}
-		for _, text := range found {
-			changes = append(changes, name+": "+text)
-		}
-	}
-	return changes
+	return &scripts.Header{Pattern: scripts.Pattern{Reply: h.Reply}, Problems: h.Problems}
 }
 
 // extends reports whether now is old with more optional terms. Only one that starts with a keyword may come before an old term.
-func extends(now, old []string) bool {
+// Adjacent options may change places, as they may in a call.
+func extends(now, old []scripting.Term) bool {
+	old = slices.Clone(old)
 	for _, term := range now {
-		switch {
-		case len(old) > 0 && term == old[0]:
-			old = old[1:]
-		case len(term) < 2 || term[0] != '[':
-			return false
-		case len(old) > 0 && (term[1] < 'A' || term[1] > 'Z'):
+		next := 0 // how many old terms may come next
+		for next < len(old) && isOption(old[next]) {
+			next++
+		}
+		next = min(max(next, 1), len(old))
+		switch i := slices.IndexFunc(old[:next], func(t scripting.Term) bool { return t.String() == term.String() }); {
+		case i >= 0:
+			old = slices.Delete(old, i, i+1)
+		case !term.Optional, len(old) > 0 && !isOption(term):
 			return false
 		}
 	}
 	return len(old) == 0
 }
+
+func isOption(t scripting.Term) bool { return t.Optional && t.Starts != nil }
