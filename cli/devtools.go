@@ -50,7 +50,7 @@ func (d *dev) generateClients(p *project.Project) {
 	var libs []generate.Library
 	var skipped strings.Builder
 	if err == nil && len(settings.Clients) > 0 {
-		libs, err = describedIn(p, &skipped)
+		libs, err = d.app.describedIn(p, &skipped)
 	}
 	if err != nil {
 		fail("clients", err)

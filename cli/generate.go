@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/cli/generate"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripting/project"
 	"github.com/evald/evald/scripts"
@@ -23,10 +24,11 @@ import (
 func (a *App) generateCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "generate",
-		Usage:     "generate a typed client from the header comments of a directory's functions",
+		Usage:     "generate a typed client for a directory's functions and module commands",
 		ArgsUsage: strings.Join(generate.Languages(), "|") + " [DIR]",
 		Description: "Without a directory, generates a client for the pattern library. A header declares the keys, arguments\n" +
-			"and reply; `evald scripts show lock_acquire` prints an example.",
+			"and reply; `evald scripts show lock_acquire` prints an example. A module's command needs no header: its syntax\n" +
+			"gives the arguments, and a header may declare the reply.",
 		Flags: []cli.Flag{&cli.StringFlag{Name: "out", Usage: "write to `FILE` instead of standard output"}},
 		Action: func(c *cli.Context) error {
 			args := c.Args().Slice()
@@ -50,7 +52,7 @@ func (a *App) generateCommand() *cli.Command {
 	}
 }
 
-// described returns the libraries of a folder, or of the pattern library without one. Functions without a comment are
+// described returns the libraries of a folder, or of the pattern library without one. What gets no call is
 // named on standard error.
 func (a *App) described(dir []string) ([]generate.Library, error) {
 	if len(dir) == 0 {
@@ -60,42 +62,116 @@ func (a *App) described(dir []string) ([]generate.Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describedIn(p, a.Err)
+	return a.describedIn(p, a.Err)
 }
 
-// describedIn returns the libraries of a project, and names the functions without a header on skipped.
-func describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, error) {
+// describedIn returns the libraries of a project. It loads them to learn what they register, and names on skipped what gets no call.
+func (a *App) describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, error) {
 	var libs []generate.Library
+	sources := map[string]string{}
 	for _, lib := range p.Libraries {
-		file := filepath.Join(p.Dir, lib.Path)
-		headers, bare, err := check.Headers(lib.Source)
+		sources[lib.Name] = lib.Source
+	}
+	registered := a.readRegistered(sources)
+	for _, lib := range p.Libraries {
+		skip := func(what, why string) {
+			fmt.Fprintf(skipped, "%s: skipping %s: %s\n", filepath.Join(p.Dir, lib.Path), what, why)
+		}
+		described, loaded := generate.Library{Name: lib.Name}, registered[lib.Name]
+		var err error
+		if described.Functions, err = describedFunctions(lib.Source, loaded, skip); err == nil {
+			described.Commands, err = describedCommands(loaded, skip)
+		}
 		if err != nil {
 			return nil, inOriginal(p.Dir, lib, err)
 		}
-		var functions []scripts.Pattern
-		for _, h := range headers {
-			switch {
-			case len(h.Problems) > 0:
-				return nil, inOriginal(p.Dir, lib, h.Problems[0])
-			case len(h.Reply.Values) == 0:
-				bare = append(bare, h.Name)
-			case generate.NotUTF8(h.Pattern) != "":
-				return nil, inOriginal(p.Dir, lib, encodingError(lib.Source, h))
-			default:
-				functions = append(functions, h.Pattern)
-			}
-		}
-		for _, name := range bare {
-			fmt.Fprintf(skipped, "%s: skipping %s: it has no header with -- @reply NAME (TYPE)\n", file, name)
-		}
-		if len(functions) > 0 {
-			libs = append(libs, generate.Library{Name: lib.Name, Functions: functions})
+		if len(described.Functions)+len(described.Commands) > 0 {
+			libs = append(libs, described)
 		}
 	}
 	if len(libs) == 0 {
-		return nil, errors.New("no function in " + p.Dir + " has a header with @reply")
+		return nil, errors.New("found no command of a module, and no function in " + p.Dir + " has a header with @reply")
 	}
 	return libs, nil
+}
+
+// describedFunctions returns the headers of a library's functions. Those of a library that does not load are taken on trust: it may
+// require one that is deployed from elsewhere. An error begins with its line.
+func describedFunctions(source string, lib scripting.Registered, skip func(what, why string)) (functions []scripts.Pattern, _ error) {
+	headers, bare, err := check.Headers(source)
+	if err != nil {
+		return nil, err
+	}
+	exists, described := map[string]bool{}, map[string]bool{}
+	for _, f := range lib.Functions {
+		exists[strings.ToLower(f.Name)] = true
+	}
+	for _, h := range headers {
+		switch err := headerError(source, h); {
+		case err != nil:
+			return nil, err
+		case lib.Err == nil && !exists[strings.ToLower(h.Name)]:
+			skip(h.Name, "the library registers no such function")
+		case len(h.Reply.Values) == 0:
+			bare = append(bare, h.Name)
+		default:
+			functions, described[strings.ToLower(h.Name)] = append(functions, h.Pattern), true
+		}
+	}
+	if lib.Err == nil {
+		bare = nil
+		for _, f := range lib.Functions {
+			if !described[strings.ToLower(f.Name)] {
+				bare = append(bare, f.Name)
+			}
+		}
+	}
+	for _, name := range bare {
+		skip(name, "it has no header with -- @reply NAME (TYPE)")
+	}
+	return functions, nil
+}
+
+// describedCommands returns the commands of a library's module. An error begins with its line.
+func describedCommands(lib scripting.Registered, skip func(what, why string)) (commands []generate.Command, _ error) {
+	if lib.Err != nil {
+		skip("any commands", "the library does not load: "+loadFailure(lib.Err))
+	}
+	if len(lib.Commands) == 0 {
+		return nil, nil
+	}
+	headerAt := check.CommandHeaders(lib.Source)
+	for _, registered := range lib.Commands {
+		if registered.Terms == nil {
+			skip(registered.Name, "redis.register_command gives its arguments no types: declare it with module.command")
+			continue
+		}
+		header := headerAt(registered.Lines)
+		if header != nil {
+			named := *header
+			named.Name = registered.Name
+			if err := headerError(lib.Source, named); err != nil {
+				return nil, err
+			}
+		}
+		if c := generate.NewCommand(registered, header); c.Obstacle() != "" {
+			skip(registered.Name, c.Obstacle())
+		} else {
+			commands = append(commands, c)
+		}
+	}
+	return commands, nil
+}
+
+// headerError returns why no client can be made from a header, or nil.
+func headerError(source string, h scripts.Header) error {
+	switch {
+	case len(h.Problems) > 0:
+		return h.Problems[0]
+	case len(h.Reply.Values) > 0 && generate.NotUTF8(h.Pattern) != "":
+		return encodingError(source, h)
+	}
+	return nil
 }
 
 // encodingError returns the error for a header with a text that is not UTF-8.

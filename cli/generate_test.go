@@ -38,7 +38,7 @@ redis.register_function('order', function() return greeting end)
 		case 2:
 			want = `more.lua:2: "caf\xe9" in the header of pay is not UTF-8: save the file as UTF-8`
 		}
-		if _, err := describedIn(p, io.Discard); fmt.Sprint(err) != want {
+		if _, err := new(App).describedIn(p, io.Discard); fmt.Sprint(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

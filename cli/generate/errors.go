@@ -39,7 +39,10 @@ func (n naming) errorFuncs(libs []Library) template.FuncMap {
 	take(strings.Fields(n.reserved)...)
 	for _, lib := range libs {
 		take(n.library(lib.Name)...)
-		for _, f := range lib.Functions {
+		for _, c := range lib.Commands {
+			take(n.command(c)...)
+		}
+		for _, f := range lib.calls() {
 			take(n.function(f)...)
 			for _, code := range codes(f) {
 				users[code] = append(users[code], f.Name)

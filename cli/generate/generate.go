@@ -1,5 +1,5 @@
-// Package generate writes typed clients from the headers of functions: every key, argument and value of a reply gets its
-// name and type.
+// Package generate writes typed clients from the headers of functions and the syntax of modules' commands: every key, argument and value
+// of a reply gets its name and type.
 package generate
 
 import (
@@ -15,10 +15,11 @@ import (
 	"github.com/evald/evald/scripts"
 )
 
-// Library is a FUNCTION library with the functions that its headers describe.
+// Library is a FUNCTION library with the functions that its headers describe, and the commands of its module.
 type Library struct {
 	Name      string
 	Functions []scripts.Pattern
+	Commands  []Command
 	Source    string // for a client that loads the library if the server lacks it; "" if clients do not
 }
 
@@ -31,16 +32,17 @@ type language struct {
 	funcs    template.FuncMap
 	tidy     func([]byte) ([]byte, error)
 	names    naming
+	dialect  dialect
 	escape   *strings.Replacer // for the text of comments
 }
 
 func languages(libs []Library) map[string]language {
 	return map[string]language{
-		"ts": {template: "typescript.tmpl", funcs: typescript(), names: tsNaming(),
+		"ts": {template: "typescript.tmpl", funcs: typescript(), names: tsNaming(), dialect: tsDialect(),
 			escape: strings.NewReplacer("*/", "* /", "@ts-", `\@ts-`)},
-		"python": {template: "python.tmpl", funcs: python(libs), names: newPyModule(libs).naming(),
+		"python": {template: "python.tmpl", funcs: python(libs), names: newPyModule(libs).naming(), dialect: pyDialect(),
 			escape: strings.NewReplacer(`\`, `\\`, `"`, `\"`)},
-		"go": {template: "go.tmpl", funcs: golang(), tidy: format.Source, names: goNaming(),
+		"go": {template: "go.tmpl", funcs: golang(), tidy: format.Source, names: goNaming(), dialect: goDialect(),
 			escape: strings.NewReplacer("+build", "+ build")},
 	}
 }
@@ -54,6 +56,8 @@ func Client(name string, libs []Library) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("no clients in %q: want one of %s", name, strings.Join(Languages(), ", "))
 	}
+	libs = l.names.nameCommands(libs)
+	l = languages(libs)[name] // its functions must know those names
 	if err := l.names.check(libs); err != nil {
 		return nil, err
 	}
@@ -69,7 +73,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 		funcs[name] = f
 	}
 	t, err := template.New(l.template).Funcs(funcs).Funcs(l.names.errorFuncs(libs)).Funcs(l.names.watchFuncs(libs)).
-		Funcs(keyFuncs(libs)).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
+		Funcs(keyFuncs(libs)).Funcs(commandFuncs(libs, l.dialect)).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 
 func golang() template.FuncMap {
 	return template.FuncMap{"types": goTypes, "reply": goReply, "read": goRead, "name": goName, "class": goClass,
-		"key": goKey, "withPrefix": goWithPrefix,
+		"key": goKey, "withPrefix": goWithPrefix, "inputTypes": goInputs,
 		"to": func(list string, f scripts.Pattern, params []scripts.Param) any {
 			return struct {
 				To       string
@@ -41,7 +41,7 @@ func goNaming() naming {
 			}
 			return names
 		},
-		method: goName, input: goName, output: goName, joinsGroups: true,
+		command: goInputNames, method: goName, input: goName, output: goName, joinsGroups: true,
 		failure: func(code string) string { return "Err" + code }, reserved: goReserved,
 	}
 }
@@ -133,7 +133,7 @@ func goTypes(p scripts.Pattern) string {
 	if takesInput(p) {
 		fmt.Fprintf(&b, "// %sArgs are the keys and arguments of %s.\n%s\n", name, name, goStruct(name+"Args", p.GivenKeys(), p.Args))
 	}
-	if !p.Reply.Single() {
+	if !p.Reply.Single() && len(p.Reply.Values) > 0 {
 		fmt.Fprintf(&b, "// %sReply is the reply of %s.\n%s\n", name, name, goStruct(name+"Reply", p.Reply.Values))
 	}
 	return b.String()

@@ -72,16 +72,23 @@ func escaped(libs []Library, escape *strings.Replacer) []Library {
 			return r
 		}, s))
 	}
+	escapeHeader := func(f *scripts.Pattern) {
+		f.Keys, f.Args = slices.Clone(f.Keys), slices.Clone(f.Args)
+		f.Reply.Values, f.Errors = slices.Clone(f.Reply.Values), slices.Clone(f.Errors)
+		for _, s := range texts(f) {
+			*s = text(*s)
+		}
+	}
 	libs = slices.Clone(libs)
 	for i := range libs {
-		libs[i].Functions = slices.Clone(libs[i].Functions)
+		libs[i].Functions, libs[i].Commands = slices.Clone(libs[i].Functions), slices.Clone(libs[i].Commands)
 		for j := range libs[i].Functions {
-			f := &libs[i].Functions[j]
-			f.Keys, f.Args = slices.Clone(f.Keys), slices.Clone(f.Args)
-			f.Reply.Values, f.Errors = slices.Clone(f.Reply.Values), slices.Clone(f.Errors)
-			for _, s := range texts(f) {
-				*s = text(*s)
-			}
+			escapeHeader(&libs[i].Functions[j])
+		}
+		for j := range libs[i].Commands {
+			c := &libs[i].Commands[j]
+			escapeHeader(&c.Pattern)
+			c.syntax = text(c.syntax)
 		}
 	}
 	return libs
@@ -91,6 +98,7 @@ func escaped(libs []Library, escape *strings.Replacer) []Library {
 type naming struct {
 	library               func(name string) []string       // at the top level
 	function              func(f scripts.Pattern) []string // at the top level
+	command               func(c Command) []string         // at the top level, besides those of its reply
 	method, input, output func(name string) string
 	failure               func(code string) string // the type of an error, from its code in Pascal case
 	reserved              string                   // names that such a type must not have
@@ -146,7 +154,7 @@ func (n naming) check(libs []Library) error {
 			return fmt.Errorf("library name %q: use only ASCII letters, digits and _", lib.Name)
 		}
 		s.declare("", "library "+lib.Name, n.library(lib.Name)...)
-		for _, f := range lib.Functions {
+		for _, f := range lib.calls() {
 			if !libraryName.MatchString(f.Name) {
 				return fmt.Errorf("function name %q: use only ASCII letters, digits and _", f.Name)
 			}

@@ -13,7 +13,15 @@ import (
 func python(libs []Library) template.FuncMap {
 	m := newPyModule(libs)
 	return template.FuncMap{"signature": pySignature, "tuples": m.tuples, "reply": m.reply, "read": m.readAll,
-		"list": pyList, "source": pySource, "class": pyClass, "method": pyName, "inClass": pyInClass(libs)}
+		"list": pyList, "source": pySource, "class": pyClass, "method": pyName, "inClass": pyInClass(libs),
+		"parameters": pyInputs, "inputTexts": pyInputTexts,
+		"methodOf": func(lib Library, c Command, async bool) any {
+			return struct {
+				Library Library
+				Command
+				Async bool
+			}{lib, c, async}
+		}}
 }
 
 var pyToken = regexp.MustCompile(`"[^"]*"|\w+:?`)
@@ -33,7 +41,7 @@ func pyInClass(libs []Library) func(Library, string) string {
 	methods := map[string]map[string]bool{}
 	for _, lib := range libs {
 		methods[lib.Name] = map[string]bool{}
-		for _, f := range lib.Functions {
+		for _, f := range lib.calls() {
 			methods[lib.Name][f.Name] = true
 		}
 	}
@@ -56,7 +64,7 @@ func (m pyModule) naming() naming {
 		library: func(name string) []string { return []string{pyClass(name), "Async" + pyClass(name)} },
 		function: func(f scripts.Pattern) []string {
 			names := []string{"_read_" + f.Name}
-			if !f.Reply.Single() {
+			if !f.Reply.Single() && len(f.Reply.Values) > 0 {
 				names = append(names, m.tuple(f.Name))
 			}
 			if hasGroup(f.Reply.Values) {
@@ -64,7 +72,8 @@ func (m pyModule) naming() naming {
 			}
 			return names
 		},
-		method: pyName, input: pyArgument, output: pyName,
+		command: func(Command) []string { return nil },
+		method:  pyName, input: pyArgument, output: pyName,
 		failure: func(code string) string { return code + "Error" }, reserved: pyReserved + " " + pyErrors,
 	}
 }

@@ -11,7 +11,7 @@ import (
 func typescript() template.FuncMap {
 	return template.FuncMap{
 		"input": tsInput, "reply": tsReply, "read": tsRead, "list": tsList, "row": tsRow, "source": tsSource,
-		"class": tsClass, "method": tsMethod,
+		"class": tsClass, "method": tsMethod, "parameter": tsInputs,
 	}
 }
 
@@ -19,6 +19,7 @@ func tsNaming() naming {
 	return naming{
 		library:  func(name string) []string { return []string{tsClass(name)} },
 		function: func(scripts.Pattern) []string { return nil },
+		command:  func(Command) []string { return nil },
 		method:   tsMethod, input: camel, output: camel,
 		failure:  func(code string) string { return code + "Error" },
 		reserved: "AggregateError EvalError RangeError ReferenceError SyntaxError TypeError UnknownOutcomeError",

@@ -13,6 +13,17 @@ export type Call = ((
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
   /** Sends a write command whose first argument is a key. */
   command?(name: string, key: string, args: string[], callId?: string): Promise<unknown>;
+  /** Sends a command of a module. */
+  moduleCommand?(command: moduleCommand, callId?: string): Promise<unknown>;
+};
+
+/**
+ * A call of a module's command. `keys` are indexes of `words`. A write that can block is sent once and has no call id, and an idempotent
+ * one is resent without an id.
+ */
+export type moduleCommand = {
+  words: string[]; keys: number[]; mode: 'read' | 'write' | 'idempotent' | 'blocking';
+  exact?: boolean; stamped?: boolean; auxiliary?: boolean;
 };
 
 /** The writes that need no call id. */
@@ -93,6 +104,7 @@ export class UnknownOutcomeError extends globalThis.Error {
 const host: any = globalThis; // this file compiles without the types of Node or the DOM
 const respInteger = 58; // ':', by which node-redis names the type
 const respString = 36; // '$'
+const respMap = 37; // '%'
 const retryWindow = 10_000; // ms; it ends well before the server may forget an id
 const retryDelays = [20, 80, 320, 1000, 1000, 1000]; // ms; a write that may have run repeats the last until its deadline
 // The replies that are not the result of a call. The manual's list of error codes describes them.
@@ -109,13 +121,20 @@ const notWritten = /^(The command was aborted|Command timed out after \d+ms wait
 
 const errorMatches = (error: any, ...kinds: (typeof denied)[]): boolean => kinds.some((kind) => kind.test(error?.message));
 
-/** One write, with all its attempts. */
-type delivery = {
-  /** An FCALL, or another command whose first argument is a key. */
+/** What a write sends, and how. `keys` are the indexes of the keys among `words`, unless those are an FCALL. */
+type outgoing = {
   words: string[];
+  keys?: number[];
   exact: boolean | undefined;
   idempotent: boolean;
-  sheddable: boolean;
+  stamped: boolean;
+  sheddable?: boolean | undefined;
+  /** It takes no id, and is not resent once it may have run. */
+  blocks?: boolean;
+};
+
+/** One write, with all its attempts. */
+type delivery = outgoing & {
   /** Until when it may be resent, in Unix ms. */
   deadline: number;
   /** The id that it was last sent with. */
@@ -198,26 +217,34 @@ function watchCommand(command: any, d: delivery, t: transmission, name: () => st
   };
 }
 
-/** Sends a write over ioredis. `watch` gets the driver's command before that is written, if it can be found. */
-function sendWatched(client: any, words: string[], exact: boolean | undefined, watch: (command: any) => void): Promise<unknown> {
+/** The word that chooses a command's shard. Without a key it is the name, so that a resend finds the call id. */
+const routingKey = (words: string[], keys: number[]): string => (keys.length > 0 ? words[keys[0]!]! : words[0]!.split('@')[0]!);
+
+/**
+ * Sends a write or a module's command over ioredis. `keys` is undefined for an FCALL. `watch` gets the driver's command before that is
+ * written, if it can be found.
+ */
+function sendWatched(
+  client: any, words: string[], keys: number[] | undefined, exact: boolean | undefined, watch: (command: any) => void,
+): Promise<unknown> {
   if (!client.sendCommand || !client.options) return send(client, words, exact);
-  const isCall = words[0] === 'FCALL';
-  if (isCall && client.options.enableAutoPipelining) { // the driver makes the command, and appends it to one of its pipelines
+  if (!keys && client.options.enableAutoPipelining) { // the driver makes the command, and appends it to one of its pipelines
     const lastCommands = (): unknown[] => [...(client._autoPipelines?.values() ?? [])].map((pipeline) => pipeline._queue?.at(-1));
     const before = lastCommands(), reply = send(client, words, exact);
     const command = lastCommands().find((last) => !before.includes(last));
     if (command) watch(command);
     return reply;
   }
-  const view = Object.create(client);
+  const view = Object.create(client), prefixed = [...words];
   // The driver finds the keys only of commands that it knows, and it knows none that has an id.
-  if (!isCall) view.options = { ...client.options, keyPrefix: undefined, enableAutoPipelining: false };
+  if (keys) view.options = { ...client.options, keyPrefix: undefined, enableAutoPipelining: false };
+  for (const at of keys ?? []) prefixed[at] = `${client.options.keyPrefix ?? ''}${words[at]}`;
   view.sendCommand = (command: any) => {
-    if (!isCall) command.keys = [(command.args[0] = `${client.options.keyPrefix ?? ''}${words[1]}`)];
+    if (keys) command.keys = [routingKey(prefixed, keys)];
     watch(command);
     return client.sendCommand(command);
   };
-  return send(view, words, exact);
+  return send(view, prefixed, exact);
 }
 
 const isSentinel = (client: any): boolean => '_execute' in client && ('getMasterNode' in client || 'release' in client);
@@ -246,8 +273,10 @@ async function sendToPrimary(sentinel: any, words: string[], options: object, t:
   return result;
 }
 
-/** Sends a command over any kind of client. Over a cluster it must be a call of a function, or a write. @internal */
-export function send(client: any, words: string[], exact = false, write?: { d: delivery; t: transmission }): Promise<unknown> {
+/** Sends a command over any kind of client. Over a cluster it must be a call of a function, or come with its `keys`. @internal */
+export function send(
+  client: any, words: string[], exact = false, write?: { d: delivery; t: transmission }, keys = write?.d.keys,
+): Promise<unknown> {
   if ('call' in client) {
     if (client.options?.enableAutoPipelining) { // there, callBuffer of ioredis 5 drops the command's name
       const name = words[0]!.toLowerCase(), rest = words.slice(1);
@@ -257,11 +286,12 @@ export function send(client: any, words: string[], exact = false, write?: { d: d
   }
   // node-redis queues a command for as long as it reconnects.
   const signal = write?.d.lost && host.AbortSignal.timeout(host.Math.max(0, write.d.deadline - host.Date.now()));
-  const types = exact && { typeMapping: { [respString]: host.Buffer, [respInteger]: String }, returnBuffers: true }; // the last for version 4
+  const typeMapping = { [respString]: host.Buffer, [respInteger]: String, ...(keys && { [respMap]: Array }) };
+  const types = exact && { typeMapping, returnBuffers: true }; // the last for version 4
   const options = { ...(signal && { signal, abortSignal: signal }), ...types };
   const rest = signal || exact ? [words, options] : [words];
   if ('masters' in client) {
-    const key = write && words[0] !== 'FCALL' ? words[1] : words[2] === '0' ? undefined : words[3];
+    const key = keys ? routingKey(words, keys) : words[2] === '0' ? undefined : words[3];
     return client.sendCommand(key, !write, ...rest);
   }
   if (isSentinel(client)) return write ? sendToPrimary(client, words, options, write.t) : client.sendCommand(false, ...rest);
@@ -301,7 +331,7 @@ async function request(client: any, d: delivery, id: string | undefined, stamps:
       }, 1000);
       timer?.unref?.();
       const watch = (command: unknown) => watchCommand(command, d, t, name, giveUp);
-      (isIoredis ? sendWatched(client, words, d.exact, watch) : send(client, words, d.exact, { d, t })).then(resolve, reject);
+      (isIoredis ? sendWatched(client, words, d.keys, d.exact, watch) : send(client, words, d.exact, { d, t })).then(resolve, reject);
     });
   } catch (error: any) {
     if (!isReply(error)) {
@@ -350,6 +380,7 @@ export function withCallId(call: Call, id: string): Call {
   const named: Call = (name, keys, args, reads, exact) => call(name, keys, args, reads, exact, id);
   if (call.watch) named.watch = call.watch;
   if (call.command) named.command = (name, key, args) => call.command!(name, key, args, id);
+  if (call.moduleCommand) named.moduleCommand = (command) => call.moduleCommand!(command, id);
   return named;
 }
 
@@ -413,7 +444,7 @@ export function callsOver(client: any, prefix: string, load?: (name: string) => 
     if (!takesIds[kind] && !trial) trial = new Promise((resolve) => (endTrial = () => resolve((trial = undefined))));
     takesIds[kind] = true;
     try {
-      return await requestWithId(d, id, own || (kind === 'calls' && alwaysStamped.includes(d.words[1]!)));
+      return await requestWithId(d, id, own || d.stamped);
     } catch (rejection: any) {
       if (!errorMatches(rejection, idsOff) && (!errorMatches(rejection, idRejected) || (await knowsIds(d.words)))) throw rejection;
       takesIds[kind] = false;
@@ -437,10 +468,10 @@ export function callsOver(client: any, prefix: string, load?: (name: string) => 
     return once();
   }));
 
-  const write = async (words: string[], exact: boolean | undefined, ownId: string | undefined, sheddable = false): Promise<unknown> => {
-    const name = words[0] === 'FCALL' ? words[1]! : '';
-    const d: delivery = { words, exact, sheddable, idempotent: idempotent.includes(name), deadline: host.Date.now() + retryWindow };
-    if (d.idempotent) return deliver(client, d, loading(name, () => request(client, d, undefined, 'never')));
+  const write = async (what: outgoing, ownId: string | undefined): Promise<unknown> => {
+    const name = what.keys ? '' : what.words[1]!, d: delivery = { ...what, deadline: host.Date.now() + retryWindow };
+    if (d.blocks && ownId !== undefined) throw new TypeError('a write that can block takes no call id');
+    if (d.idempotent || d.blocks) return deliver(client, d, loading(name, () => request(client, d, undefined, 'never')));
     // The server would read what follows an @ as a stamp.
     if (ownId === '' || ownId?.includes('@')) throw new TypeError('a call id must have 1 to 64 bytes, none of them @');
     const s = ownId === undefined ? takeSession(idle) : undefined, id = s ? `~${s.name}.${++s.calls}` : ownId!;
@@ -455,15 +486,23 @@ export function callsOver(client: any, prefix: string, load?: (name: string) => 
   const call: Call = async (name, keys, args, reads, exact, ownId, sheddable) => {
     const rest = [name, String(keys.length), ...prefixed(keys), ...args];
     while (trial) await trial;
-    if (!reads) return write(['FCALL', ...rest], exact, auxiliary.includes(name) ? undefined : ownId, sheddable);
-    return deliver(client, undefined, loading(name, () => send(client, ['FCALL_RO', ...rest], exact)));
+    if (reads) return deliver(client, undefined, loading(name, () => send(client, ['FCALL_RO', ...rest], exact)));
+    const marks = { idempotent: idempotent.includes(name), stamped: alwaysStamped.includes(name) };
+    return write({ words: ['FCALL', ...rest], exact, sheddable, ...marks }, auxiliary.includes(name) ? undefined : ownId);
   };
   call.command = async (name, key, args, ownId) => {
     if (!/^[^\s@]+$/.test(name) || /^(FCALL|EVAL|EVALSHA)(_RO)?$/i.test(name)) {
       throw new TypeError(`${JSON.stringify(name)} is not the name of a command whose first argument is a key`);
     }
+    return call.moduleCommand!({ words: [name, key, ...args], keys: [1], mode: 'write' }, ownId);
+  };
+  call.moduleCommand = async ({ words: [...words], keys, mode, exact = false, stamped = false, auxiliary }, ownId) => {
+    for (const at of keys) words[at] = start + words[at];
     while (trial) await trial;
-    return write([name, start + key, ...args], false, ownId);
+    const read = () => ('call' in client ? sendWatched(client, words, keys, exact, () => {}) : send(client, words, exact, undefined, keys));
+    if (mode === 'read') return deliver(client, undefined, read);
+    const marks = { idempotent: mode === 'idempotent', stamped, blocks: mode === 'blocking' };
+    return write({ words, keys, exact, ...marks }, auxiliary ? undefined : ownId);
   };
   call.watch = (name, keys, args, options) => follow(client, name, prefixed(keys), args, options);
   return call;

@@ -82,6 +82,8 @@ type Sender struct {
 type SentWrite struct {
 	sender     *Sender
 	idempotent bool
+	blocks     bool // it takes no id, and is not resent once it may have run
+	keyAt      int  // the index of the first key of a command, or 0 if it has none
 	id         string
 	own        bool        // the caller chose the id
 	session    callSession // of another id
@@ -95,7 +97,7 @@ type SentWrite struct {
 
 // Begin gives a write its id, unless it is idempotent.
 func (s *Sender) Begin(ctx context.Context, idempotent bool) *SentWrite {
-	w := &SentWrite{sender: s, idempotent: idempotent}
+	w := &SentWrite{sender: s, idempotent: idempotent, keyAt: 1}
 	if idempotent {
 		return w
 	}
@@ -103,6 +105,18 @@ func (s *Sender) Begin(ctx context.Context, idempotent bool) *SentWrite {
 		w.session = s.sessions.take()
 		w.id = w.session.id()
 	}
+	return w
+}
+
+// BeginCommand is Begin for a module's command. mode is "write", "idempotent" or "blocking". keyAt is the index of the first key among
+// its words, or 0 if it has none.
+func (s *Sender) BeginCommand(ctx context.Context, mode string, keyAt int) *SentWrite {
+	w := s.Begin(ctx, mode != "write")
+	if mode == "blocking" {
+		w.idempotent, w.blocks = false, true
+		_, w.own = ctx.Value(callIDKey{}).(string)
+	}
+	w.keyAt = keyAt
 	return w
 }
 
@@ -127,6 +141,9 @@ func (w *SentWrite) Unknown(cause error) error {
 // While the write is known not to have run, only temporary errors are retried, and as often as go-redis would. Once an attempt is
 // unaccounted for, every failure is retried until retryWindow is over, and the only possible error is an UnknownOutcomeError.
 func (w *SentWrite) Deliver(ctx context.Context, rdb redis.UniversalClient, attempt func() (any, error)) (any, error) {
+	if w.own && w.blocks {
+		return nil, errors.New("a write that can block takes no call id")
+	}
 	if w.own && (w.id == "" || strings.Contains(w.id, "@")) { // the server would read what follows an @ as a stamp
 		return nil, errors.New("a call id must have 1 to 64 bytes, none of them @")
 	}
@@ -159,8 +176,8 @@ func (w *SentWrite) Deliver(ctx context.Context, rdb redis.UniversalClient, atte
 	}
 }
 
-// Send makes one attempt. words are FCALL, EVALSHA or EVAL with their arguments, or another command whose first argument is a key.
-// Its results are those of redis.Cmd.
+// Send makes one attempt. words are FCALL, EVALSHA or EVAL with their arguments, or another command, whose first argument is a key unless
+// BeginCommand says otherwise. Its results are those of redis.Cmd.
 func (w *SentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words []any) (any, error) {
 	s, now := w.sender, time.Now().UnixMilli()
 	plainUntil := &s.plainCommandsUntil
@@ -168,7 +185,7 @@ func (w *SentWrite) Send(ctx context.Context, rdb redis.UniversalClient, words [
 		plainUntil = &s.plainCallsUntil
 	}
 	needsID := w.own || w.lost.Load()
-	if w.idempotent || !needsID && (words[0] == "EVAL" || now < plainUntil.Load()) {
+	if w.idempotent || w.blocks || !needsID && (words[0] == "EVAL" || now < plainUntil.Load()) {
 		return w.request(ctx, rdb, words, "")
 	}
 	if words[0] == "EVAL" {
@@ -221,14 +238,16 @@ func (w *SentWrite) requestWithID(ctx context.Context, rdb redis.UniversalClient
 func (w *SentWrite) request(ctx context.Context, rdb redis.UniversalClient, words []any, suffix string) (any, error) {
 	w.plain.Store(suffix == "")
 	words = withIDSuffix(words, suffix)
-	place := namePlace(words) + 1
+	place := min(namePlace(words)+1, len(words)-1)
 	watched := &watchedWord{text: fmt.Sprint(words[place])}
 	words[place] = watched
 	cmd := redis.NewCmd(ctx, words...)
-	if !isScriptCall(words) {
-		cmd.SetFirstKeyPos(1)
+	var err error
+	if isScriptCall(words) {
+		err = rdb.Process(ctx, onceCmd{cmd})
+	} else {
+		err = processCommand(ctx, rdb, onceCmd{cmd}, w.keyAt)
 	}
-	err := rdb.Process(ctx, onceCmd{cmd})
 
 	var reply redis.Error
 	var op *net.OpError
@@ -259,6 +278,20 @@ func (w *SentWrite) request(ctx context.Context, rdb redis.UniversalClient, word
 		return nil, err
 	}
 	return cmd.Val(), nil
+}
+
+// processCommand sends a command whose keys go-redis may not know. keyAt is the index of the first, or 0. Without a key, its name chooses
+// the shard, so that a resend finds the call id.
+func processCommand(ctx context.Context, rdb redis.UniversalClient, cmd redis.Cmder, keyAt int) error {
+	if cluster, ok := rdb.(*redis.ClusterClient); ok && keyAt == 0 {
+		node, err := cluster.MasterForKey(ctx, strings.ToUpper(cmd.Name()))
+		if err != nil {
+			return err
+		}
+		return node.Process(ctx, cmd)
+	}
+	cmd.SetFirstKeyPos(int8(min(keyAt, 127))) // for a later key, the server redirects
+	return rdb.Process(ctx, cmd)
 }
 
 // CommandWords returns the words of a command for Send, or an error if name is not that of a command with a key.

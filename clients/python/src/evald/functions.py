@@ -178,10 +178,13 @@ def _next_stamp(call_id: str) -> int:
 
 
 class _Write:
-    """One write, with all its attempts. `words` are an FCALL, or another command whose first argument is a key."""
+    """One write, with all its attempts. `words` are an FCALL, or another command whose first argument is a key, or come with `key`."""
 
-    def __init__(self, words: tuple[Any, ...], call_id: str | None, own: bool) -> None:
-        self.words, self.call_id, self.own = words, call_id, own  # an idempotent write has no id
+    def __init__(self, words: tuple[Any, ...], call_id: str | None, own: bool, key: bytes | None = None) -> None:
+        self.words, self.call_id, self.own = words, call_id, own  # a write that is idempotent or can block has no id
+        self.key = key  # chooses the shard of a module's command
+        self.stamped = words[0] == "FCALL" and words[1] in _STAMPED  # even its first attempt has a stamp
+        self.blocks = False  # it is not resent once it may have run
         self.deadline = time.monotonic() + _RETRY_WINDOW
         self.plain = False  # it was last sent without its id
         self.lost = False  # an attempt may have run, or may still run
@@ -190,7 +193,7 @@ class _Write:
 
     def lose(self) -> None:
         self.lost = True
-        self.final = self.final or self.plain and self.call_id is not None
+        self.final = self.final or self.blocks or self.plain and self.call_id is not None
 
     def record(self, error: Exception, sent: bool) -> None:
         """Notes what the error of a request says about its fate."""
@@ -316,6 +319,22 @@ class EvaldSender:
             raise ValueError(f"{name!r} is not the name of a command whose first argument is a key")
         return self._write((name, self._prefix.encode() + _text(key), *(_text(arg) for arg in args)), self._call_id)
 
+    def _module_command(self, name: str, words: list[bytes], keys: list[int], mode: str, *marks: str) -> Any:
+        """`keys` are indexes of `words`. `mode` is "read", "write", "idempotent" or "blocking", and a mark "stamped" or "auxiliary"."""
+        for at in keys:
+            words[at] = self._prefix.encode() + words[at]
+        key = words[keys[0] if keys else 0]  # without a key, the name chooses the shard, so that a resend finds the call id
+        call, own_id = (name, *words[1:]), None if "auxiliary" in marks else self._call_id
+        if mode == "read":
+            return self._send(name, *words[1:], key=key)
+        if mode == "write":
+            return self._write(call, own_id, key, "stamped" in marks)
+        write = _Write(call, None, False, key)
+        write.blocks = mode == "blocking"
+        if write.blocks and own_id is not None:
+            raise ValueError("a write that can block takes no call id")
+        return self._deliver(write)
+
     def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
         return keys
@@ -323,13 +342,14 @@ class EvaldSender:
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return [self._prefix.encode() + key for key in keys]
 
-    def _write(self, words: tuple[Any, ...], own_id: str | None) -> Any:
+    def _write(self, words: tuple[Any, ...], own_id: str | None, key: bytes | None = None, stamped: bool = False) -> Any:
         if own_id is not None:
             if not own_id or "@" in own_id:  # the server would read what follows an @ as a stamp
                 raise ValueError("a call id must have 1 to 64 bytes, none of them @")
-            return self._deliver(_Write(words, own_id, True))
+            return self._deliver(_Write(words, own_id, True, key))
         session = _Session.take(self._idle)
-        write = _Write(words, session.next_id(), False)
+        write = _Write(words, session.next_id(), False, key)
+        write.stamped = write.stamped or stamped
         try:
             return self._deliver(write)
         finally:
@@ -365,7 +385,7 @@ class EvaldSender:
         if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
             return self._request(write, "")
         try:
-            return self._request_with_id(write, write.call_id, needs_id or kind == "calls" and words[1] in _STAMPED)
+            return self._request_with_id(write, write.call_id, needs_id or write.stamped)
         except Exception as error:
             if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or self._knows_ids(*words[1:])):
                 raise
@@ -411,24 +431,26 @@ class EvaldSender:
         command.word, command.cluster = word.encode(), self._cluster
         write.plain, write.answered = not suffix, False
         try:
-            return self._send(command, *rest)
+            return self._send(command, *rest, key=write.key)
         except Exception as error:
             write.record(error, sent=command.sent_at is not None or not watched)
             raise
 
-    def _send(self, command: str, *words: Any) -> Any:
+    def _send(self, command: str, *words: Any, key: bytes | None = None) -> Any:
+        """`key` chooses the shard of a module's command."""
         encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
-        if encoder and encoder.decode_responses and command in ("FCALL", "FCALL_RO"):
+        if encoder and encoder.decode_responses and (key is not None or command in ("FCALL", "FCALL_RO")):
             # redis-py would drop the whole reply because of one value that is not text.
-            return _decoded(self._route(command, *words, NEVER_DECODE=True), encoder.encoding)
-        return self._route(command, *words)
+            return _decoded(self._route(command, words, key, NEVER_DECODE=True), encoder.encoding)
+        return self._route(command, words, key)
 
-    def _route(self, command: str, *words: Any, **options: Any) -> Any:
+    def _route(self, command: str, words: tuple[Any, ...], key: Any, **options: Any) -> Any:
         client = self._client
         if not self._cluster:
             return client.execute_command(command, *words, **options)
         # A RedisCluster does not retry on a named node, but it does follow redirections.
-        key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
+        if key is None:
+            key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
         return client.execute_command(command, *words, target_nodes=client.get_node_from_key(key), **options)
 
 
@@ -475,6 +497,22 @@ class AsyncEvaldSender:
             raise ValueError(f"{name!r} is not the name of a command whose first argument is a key")
         return await self._write((name, self._prefix.encode() + _text(key), *(_text(arg) for arg in args)), self._call_id)
 
+    async def _module_command(self, name: str, words: list[bytes], keys: list[int], mode: str, *marks: str) -> Any:
+        """`keys` are indexes of `words`. `mode` is "read", "write", "idempotent" or "blocking", and a mark "stamped" or "auxiliary"."""
+        for at in keys:
+            words[at] = self._prefix.encode() + words[at]
+        key = words[keys[0] if keys else 0]  # without a key, the name chooses the shard, so that a resend finds the call id
+        call, own_id = (name, *words[1:]), None if "auxiliary" in marks else self._call_id
+        if mode == "read":
+            return await self._send(name, *words[1:], key=key)
+        if mode == "write":
+            return await self._write(call, own_id, key, "stamped" in marks)
+        write = _Write(call, None, False, key)
+        write.blocks = mode == "blocking"
+        if write.blocks and own_id is not None:
+            raise ValueError("a write that can block takes no call id")
+        return await self._deliver(write)
+
     async def _locate(self, function: str, keys: list[Any]) -> list[Any]:
         """Returns the names that keys, which have the prefix, have on the server."""
         return keys
@@ -482,13 +520,14 @@ class AsyncEvaldSender:
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return [self._prefix.encode() + key for key in keys]
 
-    async def _write(self, words: tuple[Any, ...], own_id: str | None) -> Any:
+    async def _write(self, words: tuple[Any, ...], own_id: str | None, key: bytes | None = None, stamped: bool = False) -> Any:
         if own_id is not None:
             if not own_id or "@" in own_id:  # the server would read what follows an @ as a stamp
                 raise ValueError("a call id must have 1 to 64 bytes, none of them @")
-            return await self._deliver(_Write(words, own_id, True))
+            return await self._deliver(_Write(words, own_id, True, key))
         session = _Session.take(self._idle)
-        write = _Write(words, session.next_id(), False)
+        write = _Write(words, session.next_id(), False, key)
+        write.stamped = write.stamped or stamped
         try:
             return await self._deliver(write)
         finally:
@@ -524,7 +563,7 @@ class AsyncEvaldSender:
         if write.call_id is None or not needs_id and time.monotonic() < self._plain_until[kind]:
             return await self._request(write, "")
         try:
-            return await self._request_with_id(write, write.call_id, needs_id or kind == "calls" and words[1] in _STAMPED)
+            return await self._request_with_id(write, write.call_id, needs_id or write.stamped)
         except Exception as error:
             if not _is(_IDS_OFF, error) and (not _is(_ID_REJECTED, error) or await self._knows_ids(*words[1:])):
                 raise
@@ -570,19 +609,20 @@ class AsyncEvaldSender:
         command.word, command.cluster = word.encode(), self._cluster
         write.plain, write.answered = not suffix, False
         try:
-            return await self._send(command, *rest)
+            return await self._send(command, *rest, key=write.key)
         except Exception as error:
             write.record(error, sent=command.sent_at is not None or not watched)
             raise
 
-    async def _send(self, command: str, *words: Any) -> Any:
+    async def _send(self, command: str, *words: Any, key: bytes | None = None) -> Any:
+        """`key` chooses the shard of a module's command."""
         encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
-        if encoder and encoder.decode_responses and command in ("FCALL", "FCALL_RO"):
+        if encoder and encoder.decode_responses and (key is not None or command in ("FCALL", "FCALL_RO")):
             # redis-py would drop the whole reply because of one value that is not text.
-            return _decoded(await self._route(command, *words, NEVER_DECODE=True), encoder.encoding)
-        return await self._route(command, *words)
+            return _decoded(await self._route(command, words, key, NEVER_DECODE=True), encoder.encoding)
+        return await self._route(command, words, key)
 
-    async def _route(self, command: str, *words: Any, **options: Any) -> Any:
+    async def _route(self, command: str, words: tuple[Any, ...], key: Any, **options: Any) -> Any:
         client = self._client
         if not self._cluster:
             return await client.execute_command(command, *words, **options)
@@ -592,7 +632,8 @@ class AsyncEvaldSender:
         except builtins.IndexError:  # redis-py 7 keeps the old roles of known nodes, and so finds no primary after a failover
             client.nodes_manager.nodes_cache.clear()
             await client.initialize()
-        key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
+        if key is None:
+            key = words[0] if command not in ("FCALL", "FCALL_RO") else words[2] if words[1] else ""
         return await client.execute_command(command, *words, target_nodes=client.get_node_from_key(key), **options)
 
 

@@ -221,9 +221,9 @@ class Connection(functions.AsyncEvaldSender):
             return keys
         return await self._slots.locate(function, [functions._text(key) for key in keys])
 
-    async def _send(self, command: str, *words: Any) -> Any:
+    async def _send(self, command: str, *words: Any, key: bytes | None = None) -> Any:
         try:
-            return await super()._send(command, *words)
+            return await super()._send(command, *words, key=key)
         except ResponseError as error:
             if "Function not found" in str(error):  # also how Redis rejects a call id
                 self._progress()
