@@ -134,8 +134,8 @@ func (t *objectTable) remove(i uint32) {
 	t.free.Append(i)
 }
 
-// attach indexes the terms, the deadline and the conversion of v, if it is a module's value, under a slot. Without add it drops all that is derived from v.
-// Only an attached object reports its changes.
+// attach indexes the terms, the deadline and the conversion of v, if it is a module's value, under a slot. Without add it drops all that is
+// derived from v. Only an attached object reports its changes.
 func (t *objectTable) attach(v object, slot uint32, add bool) {
 	o, ok := v.(*moduleObject)
 	if !ok {

@@ -56,7 +56,7 @@ var benchmarks = map[string]func(*testing.T){
 	"tls":          overTLS,                                 // GET and SET over TLS; needs openssl
 	"triggers":     triggers,                                // speed of triggers and timers against FCALL, and memory of timers
 	"types":        types,                                   // throughput of a read and a write of every type
-	"upkeep":       upkeep,                                  // waits beside the expiry and conversion of large module values, and the cost of a deadline
+	"upkeep":       upkeep,                                  // cost of deadlines and conversions of module values
 	"vector-sets":  vectorSets,                              // CPU time, recall and memory of vector sets
 	"waits":        waits,                                   // the longest wait of a lock beside bulk commands, growth, expiry and backups
 

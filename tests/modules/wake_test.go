@@ -133,13 +133,16 @@ func TestWritesOfWakeFireTriggers(t *testing.T) {
 	wantCallbackErrors(t, s, "REFUSED")
 	c.play("LRANGE changes 0 -1 => [updateseen:task deleteseen:x]\nEXISTS seen:no => 0\nTASK.GET refused => [0 ]")
 
-	c.play("DEL refused => 1\nTASK.SET grows once SETBIT new 9000 1 => OK\nTASK.SET frees once DEL changes => OK\nCONFIG SET maxmemory 1 => OK")
+	c.play(`DEL refused => 1
+		TASK.SET grows once SETBIT new 9000 1 => OK
+		TASK.SET frees once DEL changes => OK
+		CONFIG SET maxmemory 1 => OK`)
 	s.Advance(time.Millisecond)
 	wantCallbackErrors(t, s, "maxmemory")
 	c.play("EXISTS new => 0\nEXISTS changes => 0")
 }
 
-// The clock stands still, so the background removes one batch of a list, and a call must cause the rest.
+// The clock is stopped, so the background removes one batch of a list, and a call must cause the rest.
 func TestNoCallSeesAPassedDeadline(t *testing.T) {
 	s, c := serveAlarms(t)
 	c.Want("recent", "FUNCTION LOAD", blocks(t, "module-deadlines.md")[0]+`
