@@ -181,6 +181,7 @@ func keyspaceReads(c *proctest.Conn) []string {
 			"TopK-TYPE": "TOPK.LIST %s WITHCOUNT", "TDIS-TYPE": "TDIGEST.QUANTILE %s 0 0.5 1", "TSDB-TYPE": "TS.RANGE %s - + LATEST",
 			"array": "ARSCAN %s 0 18446744073709551614 LIMIT 9", "vectorset": "VSIM %s VALUES 2 0 1 COUNT 3", "alarm": "ALARM.GET %s",
 			"reroaring": "R.STAT %s", "roaring64": "R64.GETINTARRAY %s", "ranks": "RANKS.GET %s",
+			"halfway": "HALFWAY.GET %s", // its upgrade is unfinished in the directory, and continues half an hour later
 		}[c.Do("TYPE "+key.Text).Text]
 		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
 	}
