@@ -77,7 +77,8 @@ func TestInspect(t *testing.T) {
 		v:vectors(2, {dimensions = 2, type = 'i8', metric = 'l2'}):put('q', '\1\255')
 		v:wake_at(1800000000000)`)
 	w.expectReplies("SET string 1", "OK")
-	const head = "[type t version 3 declared-version 3 converting 0 deadline 1800000000000 fields [n 1.5 label text id 9223372036854775807] rows ["
+	const head = "[type t version 3 declared-version 3 converting 0 deadline 1800000000000 " +
+		"fields [n 1.5 label text id 9223372036854775807] rows ["
 	w.expectInspected(
 		"k", head+"[kind table name empty size 0 details id:int64; key id] "+
 			"[kind table name rows size 3 details score:number, member:string, at:integer, list:numbers; key member, index ranked by -score] "+
