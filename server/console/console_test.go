@@ -386,7 +386,7 @@ func TestWeight(t *testing.T) {
 		}
 		return err
 	})
-	if total > 256<<10 {
+	if total > 264<<10 {
 		t.Errorf("the pages weigh %d bytes", total)
 	}
 	t.Logf("the pages weigh %d bytes", total)

@@ -62,7 +62,7 @@ func TestInvalidTopLevelCalls(t *testing.T) {
 		"module.command{syntax = 'M.A key:writekey', flags = {'no-writes'}}": "cannot have a writekey",
 		"module.counter{name = 'a,b'}":                                       "name must be",
 		"module.counter{name = 'a'} module.counter{name = 'a'}":              "already exists",
-		"module.user()": "there is no caller",
+		"module.user()": "cannot be called in a library's top level",
 	} {
 		c.Want("ERR ..."+want+"...", "FUNCTION LOAD", callerHead+code)
 	}
