@@ -232,6 +232,7 @@ func (t *waits) rerun(w *wait) {
 	c := w.c
 	from := c.out.Mark()
 	x := &t.ctx
+	w.spec = c.s.table.Successor(w.spec, w.args) // the old code of a module may not read the values of the new
 	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = w.db, c, w.spec, w.args, c.out.Writer(), command.Rerun
 	w.again = false
 	outer := t.running.client

@@ -212,6 +212,8 @@ func (s *Server) resolve(c *conn, x *command.Ctx) (spec *command.Spec) {
 		c.flags |= closeAfter
 	case c.request == nil && isHTTP(x.Args[0]):
 		s.dropHTTP(c)
+	case s.env.Loading && !c.Anonymous && !x.HasID && s.table.Lookup(x.Args[0]) == nil: // a library that is yet to load may have it
+		s.reject(c, nil, command.ErrLoading.Error())
 	default:
 		s.reject(c, nil, err.Error())
 	}

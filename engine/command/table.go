@@ -108,6 +108,23 @@ func (t *Table) remove(s *Spec) {
 // Has reports whether s has not been removed. The ID of a removed command may belong to another one.
 func (t *Table) Has(s *Spec) bool { return s.id < len(t.specs) && t.specs[s.id] == s }
 
+// Successor returns the command that has taken the place of s, if that accepts the call with the same flags and keys. Otherwise it
+// returns s.
+func (t *Table) Successor(s *Spec, args [][]byte) *Spec {
+	if t.Has(s) {
+		return s
+	}
+	next, err := t.Resolve(args)
+	if err != nil || next.Flags != s.Flags || !next.takes(len(args)) {
+		return s
+	}
+	before, _ := s.KeyRefs(nil, args)
+	if after, ok := next.KeyRefs(nil, args); !ok || !slices.Equal(before, after) {
+		return s
+	}
+	return next
+}
+
 // Rename gives a command another name, or none if to is empty. That is what callers see. COMMAND, the rules of ACL and the
 // statistics go on with the old name.
 func (t *Table) Rename(name, to string) error {

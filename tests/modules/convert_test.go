@@ -170,6 +170,22 @@ func TestUpgradeResumes(t *testing.T) {
 	c.awaitConversion("conversion=done")
 }
 
+func TestBlockedCommandRunsTheNewVersion(t *testing.T) {
+	const pop = `
+		module.command{syntax = 'AWAIT key', flags = {'blocking'}, callback = function(key)
+			local v = Stock.open(key)
+			return v and v.rows:count() + %d or module.block(0)
+		end}`
+	c := serve(t)
+	c.Want("stock", "FUNCTION LOAD", stock(1, byDue, "")+fmt.Sprintf(pop, 10))
+	waiter := dial(t, c.Addr)
+	waiter.Send("AWAIT k")
+	proctest.Await(t, "the blocked client", func() bool { return c.Number("blocked_clients") == 1 })
+	c.Want("stock", "FUNCTION LOAD REPLACE", stock(2, byDue, "")+fmt.Sprintf(pop, 20))
+	c.Want("1", "PUT k 1 1 1")
+	waiter.WantNext("21")
+}
+
 func TestFailedConversionIsNotRepeated(t *testing.T) {
 	c := serve(t)
 	c.Want("stock", "FUNCTION LOAD", stock(1, byDue, ""))
