@@ -73,6 +73,15 @@ func (r *Runtime) convert(db *engine.DB, key []byte) {
 		return
 	}
 	lib, _ := r.modules.libraryOf(step.Type.Name)
+	step.Older = func(yield func(module.Isolate) bool) {
+		for _, v := range slices.Backward(r.libs.versions[lib.name]) {
+			k := &luaCodec{library: lib.name, typeName: step.Type.Name, sources: r.libs.sources(lib, map[string]string{}),
+				bundle: r.loader.bundleSource, zones: r.opt.Zones, compiles: &r.modules.compiles, now: r.opt.Now}
+			if k.sources[lib.name] = v.source; !yield(k.run) {
+				return
+			}
+		}
+	}
 	limits := scriptLimits{flags: flagRollback | flagAllowOOM, maxRuntime: convertRuntime + int64(step.Bytes/convertBytes)}
 	r.beginUpkeep("upgrade", lib, db, key, ownerless{}, limits)
 	if step.Bytes > 0 && r.Limits.Concurrent {

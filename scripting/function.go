@@ -313,7 +313,11 @@ func (ld *loader) functionList(c *command.Ctx) error {
 		}
 		var asOwner []string
 		if all {
-			if fields, asOwner = fields+5, lib.ownerFunctions(); asOwner != nil {
+			fields, asOwner = fields+5, lib.ownerFunctions()
+			if asOwner == nil && lib.module.Wakes() {
+				asOwner = []string{}
+			}
+			if asOwner != nil {
 				fields += 2
 			}
 		}

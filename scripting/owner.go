@@ -157,7 +157,7 @@ func (vm *interpreter) caller(c *lua.Call) int {
 	}))
 }
 
-// replyOwner adds two fields to FUNCTION LIST ALL.
+// replyOwner adds two fields to FUNCTION LIST ALL, for a library that has such functions or a wake callback.
 func (vm *interpreter) replyOwner(out command.Reply, library string, functions []string) {
 	out.BulkString("run_as_owner")
 	out.Array(len(functions))
@@ -166,7 +166,11 @@ func (vm *interpreter) replyOwner(out command.Reply, library string, functions [
 	}
 	out.BulkString("owner")
 	if vm.opt.Triggers != nil {
-		if owner, err := vm.opt.Triggers.FunctionOwner(library); err == nil {
+		ownerOf := vm.opt.Triggers.FunctionOwner
+		if len(functions) == 0 {
+			ownerOf = vm.opt.Triggers.WakeOwner
+		}
+		if owner, err := ownerOf(library); err == nil {
 			out.BulkString(owner)
 			return
 		}

@@ -348,6 +348,11 @@ func TestLoading(t *testing.T) {
 	if got := w.do("GET k"); got != "-LOADING Redis is loading the dataset in memory" {
 		t.Error(got)
 	}
+	for _, line := range []string{"RING.PUSH k 1", "RING.PUSH@id k 1"} { // its library may be yet to load
+		if got := w.do(line); !strings.HasPrefix(got, "-LOADING") {
+			t.Errorf("%s: %s, want LOADING", line, got)
+		}
+	}
 	if got := w.do("INFO persistence"); !strings.Contains(got, "loading:1") || !strings.Contains(got, "loading_loaded_perc:50.00") ||
 		!strings.Contains(got, "loading_eta_seconds:") {
 		t.Error(got)

@@ -66,7 +66,11 @@ func (v *valueWaits) pending(a engine.Await, arrived int64) bool {
 	s := v.s
 	_, m := s.ks.PeekModule(a.Value)
 	switch {
-	case !m.Exists() || s.ks.Linked() || s.ending.stopped || s.member.leads && (s.env.ReadOnlyReplica || s.env.RefuseWrites != nil):
+	case !m.Exists() || s.ending.stopped:
+		return false
+	case s.ks.Linked():
+		return a.Need != engine.NeedsWake && s.repl.GetsPatches(arrived) && s.scripts.WillConvert(&m, a.Need)
+	case s.member.leads && (s.env.ReadOnlyReplica || s.env.RefuseWrites != nil):
 		return false
 	case a.Need == engine.NeedsWake:
 		return m.Deadline() != 0 && m.Deadline() < arrived && !s.upkeep.fails(&m)

@@ -37,7 +37,11 @@ func (d *Dispatcher) FunctionOwner(library string) (string, error) {
 // WakeOwner returns the user whose permissions the wake callbacks of a library have. The error is a reply.
 func (d *Dispatcher) WakeOwner(library string) (string, error) {
 	row := cmp.Or(d.catalog.rows[library], &libraryRow{})
-	if row.owner == "" || !d.host.HasUser(row.owner) {
+	switch {
+	case row.owner == "":
+		return "", command.Error("ERR library '" + library + "' has no owner yet, so wake can use only its own value: review its code, " +
+			"and run TRIGGER OWNER " + library + " <user>")
+	case !d.host.HasUser(row.owner):
 		return "", command.Error(lacksOwner(library, row.owner))
 	}
 	return row.owner, nil

@@ -170,6 +170,33 @@ func TestUpgradeResumes(t *testing.T) {
 	c.awaitConversion("conversion=done")
 }
 
+// A shard can get a higher version while it has such a value, and so can a server by RESTORE.
+func TestRetainedVersionFinishesItsUpgrade(t *testing.T) {
+	const step = `local first = cursor or 1
+		if first > 1000 and hold() > 0 then return module.resume(first, 2000) end
+		for id = first, first + 99 do local price, due = v.rows:get(id) v.rows:set(id, 2 * price, due) end
+		if first < 2901 then module.resume(first + 100) end`
+	c := serve(t)
+	c.Want("stock", "FUNCTION LOAD", stock(1, byDue, ""))
+	c.fillWith(fill, 3000)
+	c.Want("OK", "CONFIG SET stock.hold 1")
+	c.Want("stock", "FUNCTION LOAD REPLACE", stock(2, "cheap = {'price'}", step))
+	c.awaitConversion("unfinished=1,rows_left=2000")
+	dump := c.Try("DUMP k")
+	c.Want("1", "DEL k")
+	third := stock(3, withBoth, "v.upgraded = from")
+	c.Want("stock", "FUNCTION LOAD REPLACE", third)
+	c.awaitConversion("conversion=done")
+	c.Want("OK", "RESTORE k 0", dump)
+	c.awaitConversion("conversion=done,scanned=0,converted=1")
+	c.play("STATE k => [2 3000 3000]\nPRICE k 1000 => 8000\nPRICE k 3000 => 4000\nRANK k due 7 => 7")
+
+	other := serve(t)
+	other.Want("stock", "FUNCTION LOAD", third)
+	other.Want("OK", "RESTORE k 0", dump)
+	other.Want("ERR the upgrade of the value to version 2 of type teststock is unfinished...", "PRICE k 1")
+}
+
 func TestBlockedCommandRunsTheNewVersion(t *testing.T) {
 	const pop = `
 		module.command{syntax = 'AWAIT key', flags = {'blocking'}, callback = function(key)

@@ -105,6 +105,7 @@ func TestWakeHasThePermissionsOfTheOwner(t *testing.T) {
 	ann := dial(t, s.Addr())
 	ann.Want("OK", "AUTH ann any")
 	ann.Want("task", "FUNCTION LOAD REPLACE", taskModule+" ")
+	c.Want("...owner ann...", "FUNCTION LIST LIBRARYNAME task ALL")
 	run("SET other x", "ERR ACL failure...")
 
 	// Her change of a required library leaves it without an owner.

@@ -76,6 +76,31 @@ func TestUpkeepSendsNoWholeValue(t *testing.T) {
 	}
 }
 
+func TestReplicaWaitsForTheConversion(t *testing.T) {
+	const source = `#!lua name=count
+		local module = redis.register_module{}
+		local hold = module.parameter{name = 'hold', type = 'integer', default = 0}
+		local T = module.type{name = 'count', version = %d, fields = {'steps'}, upgrade = function(v)
+			v.steps = v.steps + 1
+			if hold() > 0 then module.resume(0) end
+		end}
+		module.command{syntax = 'NEW key', callback = function(key) T.create(key):buffer(1):resize(100000) end}
+		module.command{syntax = 'STEPS key', flags = {'no-writes'}, callback = function(key) return T.open(key).steps end}`
+	primary, replica := startEvald(t), startEvald(t, "--set", "busy-reply-threshold=1")
+	primary.Do("FUNCTION LOAD", fmt.Sprintf(source, 1))
+	primary.Do("NEW k")
+	replica.replicaOf(primary.Addr)
+	replica.awaitInfo("master_link_status", "up")
+	primary.Do("CONFIG SET count.hold 1")
+	primary.Do("FUNCTION LOAD REPLACE", fmt.Sprintf(source, 2))
+	replica.awaitInfo("type_count", "unfinished=1")
+	replica.Want("BUSY...", "STEPS k") // a conversion of its own would have ended at once
+	primary.Do("CONFIG SET count.hold 0")
+	steps := primary.Try("STEPS k")
+	catchUp(primary, replica)
+	replica.Want(steps, "STEPS k")
+}
+
 func TestStreamEndsWhenNoReplicaCanResume(t *testing.T) {
 	primary := startEvald(t, "--set", "repl-backlog-size=16kb")
 	plain := dial(t, primary.Addr)

@@ -34,13 +34,13 @@ func (hs *API) bringUpToDate(c *lua.Call, h *valueHandle) {
 
 // finishConversion waits for the conversion of a large value, or else converts all of it: in place if it may be written, else in a copy.
 func (hs *API) finishConversion(c *lua.Call, h *valueHandle, need engine.Need) {
-	hs.requireConvertible(c, h)
-	if h.m.Size() > largeValue {
+	if _, converting := h.m.Conversion(); converting || h.m.Size() > largeValue {
 		if failure := h.typ.conversion.failures[h.m.Ref()]; failure != "" {
 			hs.host.Abort(command.Error(failure))
 		}
 		hs.await(&h.m, need)
 	}
+	hs.requireConvertible(c, h)
 	writable := h.writable
 	if !writable && h.key != nil && hs.makeWritable(c, h.frame, h.opened, false) == "" {
 		h.writable, writable = true, true
@@ -80,7 +80,7 @@ func (hs *API) AwaitKeys(call *command.Ctx) {
 // WillConvert reports whether a large value has that need, and ConvertValue can meet it.
 func (hs *API) WillConvert(m *engine.ModuleValue, need engine.Need) bool {
 	t := hs.Layouts.types[string(m.TypeName())]
-	if t == nil || t.unconvertible(m) != "" || t.conversion.failures[m.Ref()] != "" {
+	if t == nil || t.unconvertible(m) != "" && !t.needsOlderCode(m) || t.conversion.failures[m.Ref()] != "" {
 		return false
 	}
 	_, converting := m.Conversion()

@@ -6,8 +6,11 @@ package module
 import (
 	"bytes"
 	"fmt"
+	"iter"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/engine/reserved"
 	"github.com/evald/evald/engine/storeformat"
 	"github.com/evald/evald/internal/wire/quote"
 	"github.com/evald/evald/scripting/internal/callback"
@@ -27,13 +30,15 @@ type conversion struct {
 
 	cursors  map[engine.ModuleRef]uint64 // of the scans for stale rows. A new leader scans from the beginning
 	failures map[engine.ModuleRef]string // the error replies for large values, so that no call converts them again
+	left     map[engine.ModuleRef]int    // what upgrade has reported
+	older    map[int]Isolate             // by the type's version: see Type.needsOlderCode
 }
 
-func (p *conversion) setCursor(ref engine.ModuleRef, cursor uint64) {
-	if p.cursors == nil {
-		p.cursors = map[engine.ModuleRef]uint64{}
+func setIn[T any](m *map[engine.ModuleRef]T, ref engine.ModuleRef, v T) {
+	if *m == nil {
+		*m = map[engine.ModuleRef]T{}
 	}
-	p.cursors[ref] = cursor
+	(*m)[ref] = v
 }
 
 // convertScan is the number of steps that NextOld scans.
@@ -68,10 +73,12 @@ func (hs *API) Info(t *Type, library string) TypeInfo {
 			continue
 		}
 		info.Unfinished, running = info.Unfinished+1, running || hs.WillConvert(&m, engine.NeedsIndexes)
+		stale := 0
 		for _, table := range t.tables {
 			rows, _ := table.staleRows(&m, false)
-			info.RowsLeft += rows
+			stale += rows
 		}
+		info.RowsLeft += max(stale, p.left[m.Ref()])
 	}
 	switch {
 	case running:
@@ -127,6 +134,9 @@ type Step struct {
 	DB   *engine.DB
 	Key  []byte
 
+	// Older iterates over the retained versions of the type's library.
+	Older iter.Seq[Isolate]
+
 	// Bytes is the size of the value if the step calls upgrade. Otherwise it is 0, and the step is short.
 	Bytes int
 	large engine.ModuleRef
@@ -157,9 +167,44 @@ func (hs *API) Convert(s Step) *lua.Error {
 	return hs.callWithKey(callback.Upgrade, s.DB, s.Key, func(c *lua.Call, f *Frame) {
 		h, _ := hs.lookUp(c, f, s.Type) // NewStep has seen it
 		hs.requireRows(c, h)
+		if s.Type.needsOlderCode(&h.m) && hs.resumeOlder(c, h, s) {
+			return
+		}
 		hs.requireConvertible(c, h)
 		hs.convert(c, h, s.large != engine.ModuleRef{} && hs.ks.RequireFormat(storeformat.V14) == nil)
 	})
+}
+
+// resumeOlder takes one step with the code that has begun the value's upgrade. It returns false if no retained version has that code.
+func (hs *API) resumeOlder(c *lua.Call, h *valueHandle, s Step) bool {
+	p, version := &s.Type.conversion, h.m.Version()
+	for isolate := range s.Older {
+		if p.older[version] != nil { // found now, or by an earlier step
+			break
+		}
+		_ = isolate(0, noYield, func(_ *API, _ *lua.Call, t *Type) { // a version that no longer loads is not the one
+			if t.Version == version && !t.upgrade.IsNil() {
+				p.older = map[int]Isolate{version: isolate}
+			}
+		})
+	}
+	if p.older[version] == nil {
+		return false
+	}
+	m, firstTouch := hs.mutable(c, h), hs.ks.UnitTouches()
+	err := (&luaCodec{isolate: p.older[version]}).run(0, noYield, func(older *API, c *lua.Call, h *valueHandle) {
+		h.m, h.writable = *m, true
+		older.convert(c, h, true)
+	})
+	if err != nil {
+		hs.host.Abort(command.Error("ERR " + err.Error()))
+	}
+	if s.Type.needsOlderCode(m) {
+		hs.sendNothing(h, firstTouch)
+	} else if _, converting := m.Conversion(); !converting { // it stays listed, because the scan may have passed it
+		m.SetConversion(&reserved.Conversion{})
+	}
+	return true
 }
 
 // Converted records the result of Convert. A timeout ends the scan for the type's values.
@@ -175,10 +220,7 @@ func (hs *API) Converted(s Step, err error, timedOut bool) {
 	p.failed++
 	p.lastError, p.ended = fmt.Sprintf("key %s: %.200s", quote.Append(nil, s.Key[:min(len(s.Key), 100)]), err), p.ended || timedOut
 	if s.large != (engine.ModuleRef{}) {
-		if p.failures == nil {
-			p.failures = map[engine.ModuleRef]string{}
-		}
-		p.failures[s.large] = fmt.Sprintf("%.1000s (the conversion of this value has failed: deploy a correction)", err)
+		setIn(&p.failures, s.large, fmt.Sprintf("%.1000s (the conversion of this value has failed: deploy a correction)", err))
 	}
 	if p.failed == 1 || timedOut {
 		hs.host.Warn("Type " + t.Name + " cannot convert a stored value, see INFO modules: " + p.lastError)

@@ -45,6 +45,7 @@ type frameCall struct {
 	budget     command.Budget // of module.charge; zero until its first call
 	effects    *effects       // nil until a frame with inScript calls module.replicate
 	resume     []byte         // the cursor of module.resume, or nil
+	left       int            // its second argument
 }
 
 // Command is what a frame knows about the command that it runs.

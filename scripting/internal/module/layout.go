@@ -154,7 +154,7 @@ func (hs *API) CheckLayouts(edits []Edit) error {
 	}
 	for _, name := range names {
 		hs.keepLayouts(name, next[name])
-		if t, old := after[name], before[name]; t != nil && (old == nil || t.Version < old.Version) {
+		if t, old := after[name], before[name]; t != nil && (old == nil || t.Version < max(old.Version, old.unreadable)) {
 			hs.warnOfNewerValues(t, next[name].newest())
 		}
 	}

@@ -33,11 +33,18 @@ func (t *Type) upgraded(m *engine.ModuleValue) bool {
 	return m.Version() == t.Version && !state.Resumes
 }
 
+// needsOlderCode reports whether the upgrade callback of another declaration has left a value unfinished. Only that code knows the cursor.
+// A deployment cannot see the values of other shards, and RESTORE can bring such a value too.
+func (t *Type) needsOlderCode(m *engine.ModuleValue) bool {
+	state, _ := m.Conversion()
+	return state.Resumes && (m.Version() < t.Version || m.Version() == t.Version && t.upgrade.IsNil())
+}
+
 // unconvertible returns the error reply for a value that the type's code cannot bring to its version, or "".
 func (t *Type) unconvertible(m *engine.ModuleValue) string {
-	switch state, _ := m.Conversion(); {
+	switch {
 	case t.upgraded(m):
-	case state.Resumes && m.Version() <= t.Version && (m.Version() < t.Version || t.upgrade.IsNil()):
+	case t.needsOlderCode(m):
 		return fmt.Sprintf("ERR the upgrade of the value to version %d of type %s is unfinished: deploy that version again", m.Version(), t.Name)
 	case m.Version() > t.Version || t.upgrade.IsNil():
 		return fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
@@ -86,7 +93,7 @@ func (hs *API) runUpgrade(c *lua.Call, h *valueHandle, once bool) *reserved.Conv
 	hs.host.Use(t.library) // the type may be that of another library
 	for {
 		cursor, outer := decodeCursor(c, state.Cursor), f.kind
-		f.kind, f.resume = callback.Upgrade, nil
+		f.kind, f.resume, f.left = callback.Upgrade, nil, 0
 		n := c.CallMulti(hs.state.Global("pcall"), t.upgrade, h.self, lua.Int(state.From), cursor)
 		f.kind = outer
 		if !c.Pushed(-n).Truthy() {
@@ -95,16 +102,21 @@ func (hs *API) runUpgrade(c *lua.Call, h *valueHandle, once bool) *reserved.Conv
 		c.Pop(n)
 		hs.state.CloseViews()
 		if state.Cursor = f.resume; state.Cursor == nil {
+			delete(t.conversion.left, h.m.Ref())
 			return nil
 		} else if once {
+			setIn(&t.conversion.left, h.m.Ref(), f.left)
 			return &state
 		}
 	}
 }
 
-// resume is module.resume(cursor).
+// resume is module.resume(cursor[, left]).
 func (hs *API) resume(c *lua.Call) int {
 	hs.Require(c, "module.resume")
+	if c.Has(2) {
+		hs.run.Frames.Top.left = checkInteger(c, 2, 0, math.MaxInt32)
+	}
 	switch f, v := hs.run.Frames.Top, c.Arg(1); {
 	case v.IsNumber():
 		f.resume = binary.BigEndian.AppendUint64([]byte{'n'}, math.Float64bits(v.Number()))
@@ -192,7 +204,7 @@ func (hs *API) conformRows(c *lua.Call, h *valueHandle, oneStep, first bool) *re
 		}
 		if left > 0 {
 			unfinished = &reserved.Conversion{}
-			p.setCursor(ref, cursor)
+			setIn(&p.cursors, ref, cursor)
 		}
 	}
 	if unfinished == nil {

@@ -10,7 +10,7 @@
 ---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
 ---@field replicate fun(command?: string, ...: any) names a command that repeats the changes of this call on a Redis replica
----@field resume fun(cursor: number|string) makes the server call upgrade again, with this cursor
+---@field resume fun(cursor: number|string, left?: integer) makes the server call upgrade again with this cursor; INFO shows left
 ---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
 ---@field block fun(seconds: number, options?: redis.BlockOptions) runs the command again when one of its keys changes; 0: no timeout
 ---@field woken fun(): boolean whether the command has blocked before, and now runs again

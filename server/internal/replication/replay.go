@@ -19,6 +19,8 @@ type replayer struct {
 	conn  Conn // stands for the primary
 	ctx   command.Ctx
 	specs map[string]*command.Spec // by the name in the stream
+
+	patched int64 // when it last applied a patch of a module's value, Unix ms
 }
 
 // units applies units within the running one, and advances link. It rolls back the first that fails, and stops there.
@@ -81,6 +83,7 @@ func (r *replayer) call(args [][]byte, full bool) error {
 		return nil
 	}
 	if key, patch, ok := redisrepl.Patch(args); ok {
+		r.patched = r.KS.Now()
 		if full {
 			return command.ErrOOM
 		}

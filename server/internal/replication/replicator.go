@@ -34,6 +34,13 @@ func (r *Replicator) Streams() bool { return r.down.backlog != nil }
 // NeedsCommands reports whether the stream takes the commands that Lua modules name for their changes.
 func (r *Replicator) NeedsCommands() bool { return r.Streams() && !r.down.encoder.Patches }
 
+// GetsPatches reports whether the primary is an evald that can be expected to send the conversion of a module's value. That is so for a
+// second after a time in Unix ms, and then for as long as patches keep coming: a stream with a Redis replica has none.
+func (r *Replicator) GetsPatches(since int64) bool {
+	u := &r.up
+	return u.session != nil && u.streaming && u.session.Foreign() == nil && r.KS.Now()-max(since, u.replay.patched) < 1000
+}
+
 // FailingOver reports whether FAILOVER is in progress.
 func (r *Replicator) FailingOver() bool { return r.failover != nil }
 
