@@ -93,11 +93,23 @@ func (a *App) verifyLog(c *cli.Context) (_ *verify.Report, err error) {
 	defer erase()
 	sides := &verifySides{Options: verify.Options{Progress: output.Progress, KeepData: c.Bool("allow-data"), RunWaiting: true}}
 	defer func() { err = errors.Join(err, sides.close(c.Context, a)) }()
+	var v *verify.Verifier
+	defer func() {
+		if err == nil {
+			return
+		}
+		if name := sides.crashed(c.Context); name != "" {
+			erase()
+			if v != nil && !c.Bool("json") {
+				v.WriteDifferences(a.Out)
+			}
+			err = fmt.Errorf("%s has crashed or was stopped %s. Its log may say why (%w)", name, v.Place(), err)
+		}
+	}()
 	if err := a.prepareSides(c, sides, r, output); err != nil {
 		return nil, err
 	}
-	v, err := a.startVerifier(c.Context, sides, r, output)
-	if err != nil {
+	if v, err = a.startVerifier(c.Context, sides, r, output); err != nil {
 		return nil, err
 	}
 	log := r.stream(output.Progress)

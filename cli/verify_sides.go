@@ -11,6 +11,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/evald/evald/bench/monitorlog"
@@ -28,7 +29,8 @@ type verifySides struct {
 	remote    int // how many of them come from --addr
 	twins     [2]endpoint
 	closers   []func()
-	checked   bool // the replay may use both
+	down      [2]bool // it has crashed
+	checked   bool    // the replay may use both
 }
 
 // load imports data into one side, and first into its twin. A failure of the twin only leaves the side's coverage unknown.
@@ -42,7 +44,7 @@ func (s *verifySides) load(side int, output transfer.Output, run func(transfer.I
 	}
 	to := s.endpoints[side].transferServer()
 	err := run(transfer.Import{Output: output, To: to, ForReplay: true, Adjust: func(e *transfer.RDBEntry) error {
-		s.Saw(monitorlog.Key{DB: e.DB, Name: string(e.Key)}, len(e.Payload))
+		s.Loads(side, monitorlog.Key{DB: e.DB, Name: string(e.Key)}, e.Payload)
 		if held {
 			return nil
 		}
@@ -172,10 +174,30 @@ func checkReplayTarget(name string, info reply.Info, allowData bool) error {
 	return nil
 }
 
+// crashed returns the name of a server of --addr that has accepted the replay and now refuses connections, or "".
+func (s *verifySides) crashed(ctx context.Context) string {
+	for side := 0; side < s.remote && s.checked && ctx.Err() == nil; side++ {
+		e := s.endpoints[side]
+		e.keys = nil
+		conn, err := s.dial(ctx, e)
+		if err == nil { // a process that is ending may still accept the connection
+			_, err = verify.NewServer("", conn).Info()
+		}
+		if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ENOENT) || errors.Is(err, io.EOF) {
+			s.down[side] = true
+			return s.Servers[side].Name
+		}
+	}
+	return ""
+}
+
 func (s *verifySides) close(ctx context.Context, a *App) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Minute)
 	defer cancel()
 	for side := 0; side < s.remote && s.checked; side++ {
+		if s.down[side] {
+			continue
+		}
 		if failed := s.cleanUp(ctx, a, side); failed != nil {
 			err = fmt.Errorf("clean up %s: %w", s.endpoints[side].addr, failed)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/command"
+	"github.com/evald/evald/internal/wire/replyshape"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/internal/signature"
@@ -147,9 +148,9 @@ func (ms *modules) register(c *lua.Call) int {
 // readCommand reads the argument of module.command.
 func readCommand(c *lua.Call, loading bool) (luaarg.Declaration, declaredCommand) {
 	d := luaarg.Declare(c, loading, "module.command", c.Arg(1),
-		"syntax", "options", "callback", "summary", "flags", "categories", "errors", "merge")
+		"syntax", "options", "callback", "summary", "flags", "categories", "errors", "merge", "varies")
 	cmd := declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"), Flags: d.Names("flags"),
-		Categories: d.Names("categories"), Merges: !d.Get("merge", lua.KindFunction).IsNil()}
+		Categories: d.Names("categories"), Varies: d.Text("varies"), Merges: !d.Get("merge", lua.KindFunction).IsNil()}
 	if groups := d.Get("options", lua.KindTable).Table(); groups != nil {
 		luaarg.Each(groups, func(_, _ lua.Value) {
 			group := groups.GetInt(len(cmd.Options) + 1)
@@ -235,6 +236,11 @@ func (ms *modules) newCommand(lib *library, d declaredCommand) (*customCommand, 
 			return nil, command.Error("unknown flag " + name)
 		}
 		cmd.flags |= flagNames[name]
+	}
+	if d.Varies != "" {
+		if s.Tips, err = replyshape.Tips(d.Varies, s.Syntax); err != nil {
+			return nil, command.Error("varies: " + err.Error())
+		}
 	}
 	if cmd.fifo && s.Flags&command.Blocking == 0 {
 		return nil, command.Error("the flag 'fifo' needs the flag 'blocking'")

@@ -38,6 +38,7 @@ type declaredCommand struct {
 	Summary    string   `json:"summary,omitempty"`
 	Flags      []string `json:"flags,omitempty"`
 	Categories []string `json:"categories,omitempty"`
+	Varies     string   `json:"varies,omitempty"`
 	Merges     bool     `json:"merges,omitempty"`
 }
 

@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
-	"hash/maphash"
-	"math"
 	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -93,41 +91,6 @@ func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (st
 		h.add(payload)
 	}
 	return string(h.Sum(nil)), nil
-}
-
-// resave passes a module's value through its codec, which gives equal values the same payload, such as by sorting their members.
-// lossless says whether the result has the same fields, in any order. Another version may have other fields, and counts as lossless.
-func resave(codec engine.ModuleCodec, key string, payload []byte) (saved []byte, lossless bool, err error) {
-	noYield := func(int) {}
-	before, err := rdb.DecodeLazily(payload, nil, noYield)
-	if err != nil {
-		return nil, false, err
-	}
-	value, err := codec.Read(before.Module.Reader(), nil, noYield)
-	if err != nil {
-		return nil, false, err
-	}
-	value.NameKey([]byte(key))
-	out := rdb.Writer{NoCompression: true}
-	if err := codec.Write(value, &out, noYield); err != nil {
-		return nil, false, err
-	}
-	saved = out.EndModule()
-	after, err := rdb.DecodeLazily(saved, nil, noYield)
-	if err != nil {
-		return nil, false, err
-	}
-	seed := maphash.MakeSeed()
-	return saved, before.Module.Version != after.Module.Version || sumFields(seed, before.Module) == sumFields(seed, after.Module), nil
-}
-
-// sumFields is a hash of the fields that does not depend on their order.
-func sumFields(seed maphash.Seed, d *rdb.ModuleData) (sum uint64) {
-	in := d.Reader()
-	for f, ok := in.Next(); ok; f, ok = in.Next() {
-		sum += maphash.Comparable(seed, [...]uint64{uint64(f.Tag), f.Int, math.Float64bits(f.Float), maphash.Bytes(seed, f.String)})
-	}
-	return sum
 }
 
 type hasher struct{ hash.Hash }

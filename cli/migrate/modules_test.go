@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/resp"
 
+	"github.com/evald/evald/cli/moduledump"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting"
 )
@@ -43,9 +44,9 @@ func TestResave(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		saved, lossless, err := resave(codecs["some-type"], "k", tt.payload)
-		if err != nil || !slices.Equal(saved, setPayload(1, "a", "b")) || lossless != tt.lossless {
-			t.Errorf("%q through %s: %q, lossless %v, %v; want lossless %v", tt.payload, tt.item, saved, lossless, err, tt.lossless)
+		v, err := moduledump.Read(codecs["some-type"], "k", tt.payload, 0)
+		if err != nil || !slices.Equal(v.Saved, setPayload(1, "a", "b")) || v.Lossless != tt.lossless {
+			t.Errorf("%q through %s: %+v, %v; want lossless %v", tt.payload, tt.item, v, err, tt.lossless)
 		}
 	}
 }
@@ -66,7 +67,7 @@ func TestPortThatSavesItsKey(t *testing.T) {
 		l := newLab()
 		l.Accept = []Risk{tt.accepted}
 		v := &verifier{Migration: &l.Migration, codecs: codecs, deployed: map[string]bool{"some-type": true}, lossy: map[string]string{}}
-		if _, err := v.digest("name", setPayload(1, "name", tt.item, "a"), 0, 0); err != nil {
+		if _, _, err := v.digest("name", dump{payload: setPayload(1, "name", tt.item, "a")}, 0); err != nil {
 			t.Fatal(err)
 		}
 		if err := v.checkPorts(); (err == nil) != tt.passes {
@@ -142,6 +143,48 @@ func TestExpiryTimesOfACModule(t *testing.T) {
 		list, err := compare(tt.from, tt.to)
 		if err != nil || (len(list) > 0) != tt.differs || v.lateBy != tt.lateBy {
 			t.Errorf("%+v: the differing keys are %q, late by %v, %v", tt, list, v.lateBy, err)
+		}
+	}
+}
+
+// timesPort is a module whose values have a name, a Unix time at which that expires, and a timer with the seconds that remain.
+const timesPort = `#!lua name=port
+redis.register_module{}.type{name = 'some-type', fields = {'name:string', 'at', 'left'}, rdb = {
+  save = function(v, write) write('se', v.name, v.at) write('R', v.left) end,
+  load = function(v, read) v.name, v.at, v.left = read('seR') end}}`
+
+func TestTimesInsideValues(t *testing.T) {
+	codecs, err := scripting.LibraryCodecs(new(rdb.Writer).Functions(slices.Values([][]byte{[]byte(timesPort)})), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const now, hour = 1_000_000_000, 3_600_000
+	value := func(name string, at, left uint64) []byte {
+		return new(rdb.Writer).Module(rdb.ModuleData{Name: "some-type", Fields: []rdb.ModuleField{
+			{Tag: rdb.StringField, String: []byte(name)}, {Tag: rdb.IntField, Int: at}, {Tag: rdb.IntField, Int: left}}})
+	}
+	for _, tt := range []struct {
+		name       string
+		from, to   []byte
+		same, late bool
+	}{
+		{"read at another moment", value("a", now+hour, 60), value("a", now+hour+500, 59), true, false},
+		{"loaded later", value("a", now+hour, 60), value("a", now+hour, 90), true, true},
+		{"later than the port's uptime", value("a", now+hour, 60), value("a", now+hour, 60_000), false, false},
+		{"early", value("a", now+hour, 60_000), value("a", now+hour, 60), false, false},
+		{"early expiry", value("a", now+2*hour, 60), value("a", now+hour, 60), false, false},
+		{"no expiry", value("a", now+hour, 60), value("a", 0, 60), false, false},
+		{"other items", value("a", now+hour, 60), value("b", now+hour, 60), false, false},
+		{"other items that have expired", value("a", now-hour, 60), value("b", now-1, 60), true, false},
+		{"missing key", value("a", now-hour, 60), nil, false, false},
+		{"missing key that is due", value("a", now-hour, 0), nil, true, false},
+	} {
+		m := &newLab().Migration
+		v := &verifier{Migration: m, codecs: codecs, deployed: map[string]bool{"some-type": true}, lossy: map[string]string{}, port: m.To,
+			portStarted: time.Now().Add(-time.Hour)}
+		same, err := v.equal("k", [2]dump{{tt.from, -1, now}, {tt.to, -1, now}}, 0)
+		if err != nil || same != tt.same || (v.lateBy > 0) != tt.late || len(v.lossy) > 0 {
+			t.Errorf("%s: equal is %v, late by %v, lossy %v, %v; want %v, late: %v", tt.name, same, v.lateBy, v.lossy, err, tt.same, tt.late)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidwall/resp"
 
+	"github.com/evald/evald/cli/moduledump"
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
@@ -46,6 +47,8 @@ type verifier struct {
 	expiries map[string][2]int64 // of the suspects that are late, at their last comparison
 	lateKey  string              // the key whose expiry is furthest behind on the side of the port
 	lateBy   time.Duration
+
+	portStarted time.Time // of its process
 }
 
 // Verify compares every key and library of both servers, with the attributes that the link carries.
@@ -166,23 +169,23 @@ func (v *verifier) readPaused(ctx context.Context, commands [][]string) (from, t
 }
 
 func (v *verifier) differing(keys []string, read func([][]string) (from, to []resp.Value, err error)) ([]string, error) {
+	began := time.Now()
 	from, to, err := read(append(perKey(keys, "PEXPIRETIME", "DUMP"), []string{"TIME"}))
 	if err != nil {
 		return nil, err
 	}
 	var list []string
-	now := max(millis(from[2*len(keys)]), millis(to[2*len(keys)])) // what has expired on one side does not count
+	times, took := [2]int64{millis(from[2*len(keys)]), millis(to[2*len(keys)])}, time.Since(began).Milliseconds()
 	for i, key := range keys {
 		fromExpiry, toExpiry := v.alignExpiry(key, int64(from[2*i].Integer()), int64(to[2*i].Integer()))
 		if fromExpiry == toExpiry && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
 			continue
 		}
-		a, err := v.digest(key, from[2*i+1].Bytes(), fromExpiry, now)
-		b, failed := v.digest(key, to[2*i+1].Bytes(), toExpiry, now)
-		if err := cmp.Or(err, failed); err != nil {
+		same, err := v.equal(key, [2]dump{{from[2*i+1].Bytes(), fromExpiry, times[0]}, {to[2*i+1].Bytes(), toExpiry, times[1]}}, took)
+		if err != nil {
 			return nil, fmt.Errorf("key %.80q: %w", key, err)
 		}
-		if a != b {
+		if !same {
 			list = append(list, key)
 		}
 	}
@@ -249,6 +252,11 @@ func (v *verifier) findCodecs() (err error) {
 	declaring = slices.Compact(declaring)
 	if len(declaring) == 1 {
 		v.port = declaring[0]
+		info, err := v.port.info("server")
+		if err != nil {
+			return err
+		}
+		v.portStarted = time.Now().Add(-time.Duration(info.number("uptime_in_seconds")+1) * time.Second)
 	}
 	if v.Codecs == nil {
 		return nil
@@ -265,27 +273,69 @@ func (v *verifier) findCodecs() (err error) {
 	return nil
 }
 
-// digest hashes a key of one side. A module that drops a field when it loads a value would make both sides look equal, so it notes that.
-func (v *verifier) digest(key string, payload []byte, at, now int64) (string, error) {
+// A dump is a key of one side.
+type dump struct {
+	payload       []byte // empty if it is absent
+	expireAt, now int64  // in Unix ms
+}
+
+// equal compares the dumps of From and To, which took some milliseconds to read. What has expired on one side does not count.
+func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
+	now := max(sides[0].now, sides[1].now)
+	var sums [2]string
+	var values [2]*moduledump.Value
+	for i, d := range sides {
+		var err error
+		if sums[i], values[i], err = v.digest(key, d, now); err != nil {
+			return false, err
+		}
+	}
+	timed := values[0].Timed() || values[1].Timed()
+	if sums[0] == sums[1] || !timed || values[0] == nil && sums[0] != "" || values[1] == nil && sums[1] != "" {
+		return sums[0] == sums[1], nil
+	}
+	if values[0] != nil && values[1] != nil && sides[0].expireAt != sides[1].expireAt {
+		return false, nil
+	}
+	// A relative time starts to run when it reaches the port, which cannot have lagged for longer than it has been up.
+	tolerance := moduledump.Tolerance{Lag: expirySlack + took}
+	if side := slices.Index([]*Server{v.From, v.To}, v.port); side >= 0 {
+		tolerance.Late[side] = time.Since(v.portStarted).Milliseconds()
+	}
+	r := moduledump.Compare(values, tolerance)
+	if by := time.Duration(r.LateBy) * time.Millisecond; !r.Differs && by > v.lateBy {
+		v.lateKey, v.lateBy = key, by
+	}
+	return !r.Differs, nil
+}
+
+// digest hashes a key of one side, and also returns the value if a deployed module has saved it. A module that drops a field when it
+// loads a value would make both sides look equal, so it notes that.
+func (v *verifier) digest(key string, d dump, now int64) (sum string, _ *moduledump.Value, err error) {
 	if v.exact {
-		return v.exactDigest(payload, at, now)
+		sum, err = v.exactDigest(d.payload, d.expireAt, now)
+		return sum, nil, err
 	}
-	name, _, _ := rdb.ModuleType(payload)
-	if !v.deployed[name] || v.codecs[name].Read == nil || at > 0 && at <= now {
-		return digest(v.codecs, payload, at, now)
+	name, _, _ := rdb.ModuleType(d.payload)
+	if !v.deployed[name] || v.codecs[name].Read == nil || d.expireAt > 0 && d.expireAt <= now {
+		sum, err = digest(v.codecs, d.payload, d.expireAt, now)
+		return sum, nil, err
 	}
-	saved, lossless, err := resave(v.codecs[name], key, payload)
-	if _, known := v.lossy[name]; err == nil && !lossless && !known {
+	value, err := moduledump.Read(v.codecs[name], key, d.payload, d.now)
+	if err != nil {
+		return "", nil, err
+	}
+	if _, known := v.lossy[name]; !value.Lossless && !known {
 		v.lossy[name] = key
 	}
-	return fmt.Sprint(at, sha256.Sum256(saved)), err
+	return fmt.Sprint(d.expireAt, sha256.Sum256(value.Saved)), value, nil
 }
 
 // checkPorts reports what the comparison has noticed about the modules.
 func (v *verifier) checkPorts() error {
 	r := report{Migration: v.Migration}
-	r.warning(v.lateBy > 0, "keys expire up to %v later on evald, such as %.80q. That is expected if the C module replicates relative times, "+
-		"and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
+	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on evald, such as %.80q. That is expected if the C module saves or "+
+		"replicates relative times, and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
 	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {
 		r.risk(riskLossyPort, true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
 	}

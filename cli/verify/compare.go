@@ -104,7 +104,17 @@ func (v *Verifier) compareKey(key monitorlog.Key, s [2]snapshot, i int, toleranc
 		return fmt.Sprintf("%s of %s in database %d", what, shorten(reply.Quote(key.Name), 200), key.DB)
 	}
 	a, b := s[0].expiry(i), s[1].expiry(i)
-	if (a == absent) != (b == absent) || s[0].value(i).Text != s[1].value(i).Text {
+	differs := (a == absent) != (b == absent) || s[0].value(i).Text != s[1].value(i).Text
+	if differs {
+		texts, timed := v.compareTimed(key, s, i)
+		if texts != nil {
+			return differ(of("value"), texts[0], texts[1])
+		} else if timed && (a == absent || b == absent) {
+			return nil
+		}
+		differs = !timed
+	}
+	if differs {
 		first, firstTimes := v.describe(s[0], i)
 		second, secondTimes := v.describe(s[1], i)
 		if first != second {

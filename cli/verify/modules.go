@@ -7,14 +7,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/cli/moduledump"
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
@@ -41,6 +41,9 @@ type Modules struct {
 	lossy   map[string]string       // for each type whose dumps differ in more than order: a key
 	called  map[string]bool         // commands, by their full names
 	resaved int
+
+	relative             map[monitorlog.Key]bool // their values in the snapshot have the time that remains
+	loadBegan, loadEnded time.Time               // of the snapshot, on the first side and on the second
 }
 
 type port struct {
@@ -54,7 +57,7 @@ type port struct {
 func (code *Code) PrepareModules(o *Options, loaded [2][]string, inspect func([]string) ([]*scripting.Inspected, error)) (err error) {
 	m := &o.Modules
 	*m = Modules{codecs: engine.ModuleCodecs{}, lacking: map[string]bool{}, large: map[monitorlog.Key]bool{}, lossy: map[string]string{},
-		called: map[string]bool{}}
+		called: map[string]bool{}, relative: map[monitorlog.Key]bool{}}
 	var isEvald [2]bool // and shows its modules. Any other server is left with those that it has
 	for side, s := range o.Servers {
 		_, err := s.Do("FUNCTION", "LIST", "LIBRARYNAME", "-", "ALL")
@@ -165,8 +168,23 @@ func (m *Modules) addOriginals(table *command.Table, s *Server) {
 	}
 }
 
-// Saw notes the size of the dump of a key.
-func (m *Modules) Saw(key monitorlog.Key, size int) {
+// Loads notes a key of the snapshot that a side is about to load.
+func (m *Modules) Loads(side int, key monitorlog.Key, payload []byte) {
+	m.saw(key, len(payload))
+	name, _, _ := rdb.ModuleType(payload)
+	if side == 1 || m.codecs[name].Read == nil {
+		return
+	}
+	if m.loadBegan.IsZero() {
+		m.loadBegan = time.Now()
+	}
+	if value, err := moduledump.Read(m.codecs[name], key.Name, payload, 0); err == nil && value.Relative() && len(m.relative) < maxDue {
+		m.relative[key] = true
+	}
+}
+
+// saw notes the size of the dump of a key.
+func (m *Modules) saw(key monitorlog.Key, size int) {
 	if size > maxProbedDump && len(m.codecs) > 0 && len(m.large) < maxDue {
 		m.large[key] = true
 	}
@@ -244,34 +262,6 @@ func describeFields(fields []rdb.ModuleField) string {
 		}
 	}
 	return strings.Join(items, ", ")
-}
-
-// checkDumps takes two dumps that count as equal. They would also if a port's callbacks dropped a field, so it compares the fields
-// themselves, in any order.
-func (v *Verifier) checkDumps(key monitorlog.Key, s [2]snapshot, i int) {
-	name, _, _ := rdb.ModuleType([]byte(s[0].value(i).Text))
-	if _, ok := v.codecs[name]; !ok || len(v.ports) == 0 {
-		return
-	}
-	var sums [2]uint64
-	var versions [2]int
-	seed := maphash.MakeSeed()
-	for side := range s {
-		value, err := rdb.Decode([]byte(s[side].value(i).Text))
-		if err != nil || value.Module == nil {
-			return
-		}
-		if versions[side] = value.Module.Version; side != v.ports[0].side && v.resaved < maxResaved {
-			v.resaved++
-			v.describeModule(value.Module)
-		}
-		for _, f := range value.Module.Fields {
-			sums[side] += maphash.Comparable(seed, [...]uint64{uint64(f.Tag), f.Int, math.Float64bits(f.Float), maphash.Bytes(seed, f.String)})
-		}
-	}
-	if versions[0] == versions[1] && sums[0] != sums[1] {
-		v.lossy[name] = cmp.Or(v.lossy[name], key.Name)
-	}
 }
 
 // PortReport says what of a port the replay has not tested.

@@ -113,7 +113,8 @@ func (v *Verifier) fieldExpiring(sides [2]snapshot, i int) bool {
 func (v *Verifier) metRace(u *unit) (met bool) {
 	differs, excused := false, false
 	for i, second := range u.outcomes[1] {
-		differs = differs || v.render(u.outcomes[0][i].reply) != v.render(second.reply)
+		d, _ := v.compareOutcomes(u, i)
+		differs = differs || d != nil
 		excused = excused || second.margin > 0 && second.margin <= v.tolerance()
 	}
 	for i, key := range u.keys {
@@ -125,7 +126,7 @@ func (v *Verifier) metRace(u *unit) (met bool) {
 			differs, excused = true, excused || v.fieldExpiring(u.after, i)
 		}
 	}
-	if met = met || differs && excused; met {
+	if met = met || differs && (excused || v.recordExpiring(u)); met {
 		for _, key := range u.keys {
 			v.raced[key] = true
 		}

@@ -18,6 +18,7 @@ import (
 const (
 	maxRows        = 1000
 	maxKeyExamples = 10
+	maxKinds       = 5 // of differences, that a row shows
 	// A replay may miss a rare command by chance, since its clocks are not the recording's. It must not miss one that this many calls
 	// have issued, or a tenth of all calls.
 	commonCalls = 10
@@ -46,6 +47,9 @@ type Difference struct {
 	Lacking   bool      `json:"lacking,omitempty"`   // only the C module has the command
 	// Rollback names a side if the script has raised the same error on both, and that side rolls back more failures than the other.
 	Rollback string `json:"rollback,omitempty"`
+	Count    int    `json:"count,omitempty"` // in a Row: the calls that differ in the same way
+
+	kind string
 }
 
 // Row counts the calls of a script, function, callback or command. Each is in one of Equal, Depends, Raced, Follows, Different and Skipped.
@@ -63,6 +67,7 @@ type Row struct {
 	Skipped    int            `json:"skipped"`
 	Errors     int            `json:"errors"` // the same error on both sides
 	First      *Difference    `json:"first_difference,omitempty"`
+	Kinds      []*Difference  `json:"differences,omitempty"` // the first of each kind, up to maxKinds
 	SkipReason string         `json:"skip_reason,omitempty"`
 
 	Traced     int      `json:"traced"`                    // calls whose commands were compared with those in the log
@@ -202,7 +207,48 @@ func (r *Row) skip(c Call, reason string) {
 func (r *Row) add(d *Difference) {
 	r.Different++
 	r.First = cmp.Or(r.First, d)
+	what, _, _ := strings.Cut(d.What, ` of "`)
+	d.kind, d.Count = fmt.Sprint(what, d.Inherited, outline(d.Results[0]), "\n", outline(d.Results[1])), 1
+	if i := slices.IndexFunc(r.Kinds, func(known *Difference) bool { return known.kind == d.kind }); i >= 0 {
+		r.Kinds[i].Count++
+	} else if len(r.Kinds) < maxKinds {
+		r.Kinds = append(r.Kinds, d)
+	}
 }
+
+var digits = regexp.MustCompile(`\d+`)
+
+// outline returns what a result has in common with those that the same fault causes for other data: the words of an error or status, or
+// else the type of the reply.
+func outline(result string) string {
+	switch {
+	case strings.HasPrefix(result, "("):
+		return digits.ReplaceAllString(result, "0")
+	case result == "" || result == "[]" || result[0] == '-' || strings.HasPrefix(result, "no "): // -1, no TTL, no such key
+		return result
+	case result[0] == '.': // the middle of a long one
+		return "["
+	}
+	return digits.ReplaceAllString(result[:1], "0")
+}
+
+// Place says which call a server was given last. v is nil before the replay.
+func (v *Verifier) Place() string {
+	switch {
+	case v == nil || v.last == nil && len(v.running) == 0:
+		return "before the first call"
+	case len(v.running) == 0:
+		return fmt.Sprintf("after #%d: %s", v.last.Line, callText(*v.last))
+	}
+	first, last := v.running[0].calls[0], v.running[len(v.running)-1].calls
+	if end := last[len(last)-1]; end.Line != first.Line {
+		return fmt.Sprintf("in one of the calls from #%d to #%d, which begin with %s", first.Line, end.Line, callText(first))
+	}
+	return fmt.Sprintf("in #%d: %s", first.Line, callText(first))
+}
+
+// WriteDifferences prints those that were found so far.
+func (v *Verifier) WriteDifferences(w io.Writer) { v.report.WriteDifferences(w) }
 
 func callText(c Call) string {
 	words := slices.Clone(c.Args)
@@ -236,29 +282,29 @@ func (r *Report) Gaps() (gaps []string) {
 	return append(gaps, unproven...)
 }
 
-// WriteDifferences prints the first difference of each row in the order of the log, and then those of the keys.
+// WriteDifferences prints the kinds of differences of each row, in the order of the log, and then those of the keys.
 func (r *Report) WriteDifferences(w io.Writer) {
 	results := func(d *Difference) {
 		for side, name := range r.Sides {
 			fmt.Fprintf(w, "  %-*s  %s\n", max(len(r.Sides[0]), len(r.Sides[1])), name, d.Results[side])
+		}
+		if d.Count > 1 {
+			fmt.Fprintf(w, "  %d calls differ in this way\n", d.Count)
 		}
 		fmt.Fprintln(w)
 	}
 	rows := slices.DeleteFunc(slices.Clone(r.Rows), func(row *Row) bool { return row.First == nil })
 	slices.SortFunc(rows, func(a, b *Row) int { return a.First.Line - b.First.Line })
 	for _, row := range rows {
-		d, note := row.First, ""
-		if d.Lacking {
-			note = " (only the C module has the command)"
-		} else if d.Inherited {
-			note = " (its keys differed before the call)"
-		} else if d.Rollback != "" {
-			note = " (the script failed after a write, which " + d.Rollback + " rolls back: see script-rollback)"
-		} else if (row.Function || row.Callback) && r.Tolerance > 0 {
-			note = " (a library reads each server's own clock)"
+		others := row.Different
+		for _, d := range row.Kinds {
+			fmt.Fprintf(w, "%s: the %s differs%s\n%s", row.Name, d.What, r.note(row, d), d.place(row.Callback))
+			results(d)
+			others -= d.Count
 		}
-		fmt.Fprintf(w, "%s: the %s differs%s\n%s", row.Name, d.What, note, d.place(row.Callback))
-		results(d)
+		if others > 0 {
+			fmt.Fprintf(w, "%s: %d more calls differ in other ways\n\n", row.Name, others)
+		}
 	}
 	for _, d := range r.LibraryDifferences[:min(len(r.LibraryDifferences), maxKeyExamples)] {
 		fmt.Fprintf(w, "the %s differs\n%s", d.What, d.place(true))
@@ -268,6 +314,21 @@ func (r *Report) WriteDifferences(w io.Writer) {
 		fmt.Fprintf(w, "at the end: the %s differs\n", d.What)
 		results(d)
 	}
+}
+
+// note returns what may explain a difference.
+func (r *Report) note(row *Row, d *Difference) string {
+	switch {
+	case d.Lacking:
+		return " (only the C module has the command)"
+	case d.Inherited:
+		return " (its keys differed before the call)"
+	case d.Rollback != "":
+		return " (the script failed after a write, which " + d.Rollback + " rolls back: see script-rollback)"
+	case (row.Function || row.Callback) && r.Tolerance > 0:
+		return " (a library reads each server's own clock)"
+	}
+	return ""
 }
 
 // place returns the line of the report that shows the call, which the difference may only follow.

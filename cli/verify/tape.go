@@ -6,6 +6,7 @@ import (
 	"cmp"
 	_ "embed"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,11 +50,13 @@ type taper struct {
 	kinds   map[string]string // by command
 	mention *regexp.Regexp    // matches the scripts that may use anything unpredictable
 	tape    string            // tape.lua on one line
+
+	declared variations
 }
 
 // newTaper takes whether both servers' clocks show the time of the log.
-func newTaper(virtualTime bool) *taper {
-	t := &taper{kinds: map[string]string{}}
+func newTaper(virtualTime bool, declared variations) *taper {
+	t := &taper{kinds: map[string]string{}, declared: declared}
 	names, fields := []string{"gt", "lt"}, []string(nil)
 	for line := range strings.Lines(unpredictable + "\n" + conditional) {
 		words := strings.Fields(line)
@@ -63,6 +66,10 @@ func newTaper(virtualTime bool) *taper {
 				names = append(names, name)
 			}
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(declared)) {
+		name, _, _ = strings.Cut(name, "|")
+		names, fields = append(names, regexp.QuoteMeta(name)), append(fields, fmt.Sprintf("[%q]='declared'", name))
 	}
 	t.mention = regexp.MustCompile(`(?i)math\.random|call\(\s*[a-z_]|['"\[](` + strings.Join(names, "|") + `)['"\]]`)
 	code := regexp.MustCompile(`(?m)^--.*`).ReplaceAllString(tapeSource, "")
@@ -117,6 +124,8 @@ func (t *taper) request(c Call, side int, tape string) []string {
 		args = append([]string{"eval" + readOnly, c.texts[side]}, args[2:]...)
 	case c.taped:
 		args = append([]string{"eval", t.wrap(plainCommand), "0"}, args...)
+	case t.declared.of(args).beginsScan(args) && len(args) < maxUnpack:
+		args = slices.Concat([]string{"eval", wholeScan, "0"}, args, []string{strconv.Itoa(t.declared.of(args).cursor + 1)})
 	}
 	if !c.taped {
 		return args
@@ -135,19 +144,21 @@ type outcome struct {
 	// It is 1 after a tie in SORT, and otherwise 0.
 	margin  int64
 	effects *effects // nil without MONITOR
+	// replaced has the calls of modules' commands whose replies the tape has replaced: their words, and the reply of each side.
+	replaced []reply.Value
 	// undeclared is a difference in a key that the call has written, and that neither it nor the log names. Only the second side has it.
 	undeclared *Difference
 	twin       *reply.Value // the reply of the side's twin, if it has one
 }
 
 func outcomeOf(c Call, v reply.Value) outcome {
-	if !c.taped || len(v.Elems) < 4 {
+	if !c.taped || len(v.Elems) < 5 {
 		return outcome{reply: v}
 	}
 	o := outcome{reply: reply.Value{Kind: '$', Null: true}, tape: v.Elems[0].Text, cause: v.Elems[1].Text, gap: integer(v.Elems[2]),
-		margin: integer(v.Elems[3])}
-	if len(v.Elems) > 4 {
-		o.reply = v.Elems[4]
+		margin: integer(v.Elems[3]), replaced: v.Elems[4].Elems}
+	if len(v.Elems) > 5 {
+		o.reply = v.Elems[5]
 	}
 	if o.cause == "" && strings.Contains(c.Sources[0], "math.random") {
 		o.cause = byChance

@@ -8,7 +8,7 @@ local now = tonumber(table.remove(ARGV))
 math.randomseed(tonumber(table.remove(ARGV)))
 local replaying = input ~= ''
 local tape = replaying and cmsgpack.unpack(input) or {}
-local positions, cause, gap, margin = {}, '', 0, 0
+local positions, cause, gap, margin, replaced = {}, '', 0, 0, {}
 local kinds = KINDS
 
 local function sorted(list)
@@ -168,6 +168,7 @@ local function comparesTTL(...)
   end
 end
 
+-- A module's command declares how its reply varies. The caller of the script checks that, so it gets both replies.
 local function intercept(call)
   return function(...)
     local name = tostring((...)):lower()
@@ -200,6 +201,12 @@ local function intercept(call)
     if kind == 'scan' and tostring(({...})[name == 'scan' and 2 or 3]) == '0' then kind = 'first page' end
     local packed = cmsgpack.pack(own)
     tape[request] = packed
+    if kind == 'declared' and recorded and recorded ~= packed then
+      local words = {...}
+      for i, word in ipairs(words) do words[i] = tostring(word) end
+      replaced[#replaced + 1] = {words, cmsgpack.unpack(recorded), (cmsgpack.unpack(packed))}
+      return other
+    end
     local why = recorded and recorded ~= packed and explain(kind, own, other)
     if not why then return own end
     cause = why
@@ -210,4 +217,4 @@ end
 local proxy = setmetatable({call = intercept(real.call), pcall = intercept(real.pcall)}, {__index = real})
 -- The tail call keeps this line out of the message of error(text, 2).
 local result = (function() return script(proxy, rawget(_G, 'server') and proxy) end)()
-return {replaying and '' or cmsgpack.pack(tape), cause, gap, margin, result}
+return {replaying and '' or cmsgpack.pack(tape), cause, gap, margin, replaced, result}

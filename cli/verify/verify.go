@@ -71,9 +71,10 @@ type Verifier struct {
 	report Report
 	rows   map[string]*Row
 	taper  *taper
-	batch  []*unit
-	now    int64 // of the last call, in Unix microseconds
-	shift  int64 // from the log's times to what TIME returns on real clocks
+	variations
+	batch []*unit
+	now   int64 // of the last call, in Unix microseconds
+	shift int64 // from the log's times to what TIME returns on real clocks
 
 	waiting waiters
 	callbacks
@@ -83,6 +84,7 @@ type Verifier struct {
 	changes        map[Versions]*change
 	libraryChanges changes.Libraries
 	headers        [2]map[string]scripts.Header // of the functions that check their keys, by name in lower case
+	running        []*unit                      // that a server has been sent, and has not answered
 	last           *Call                        // nil before the first
 
 	minLag, maxLag int64                    // of the second server's clock at the same call, in ms
@@ -94,10 +96,12 @@ type Verifier struct {
 
 // New prepares the servers.
 func New(o Options) (*Verifier, error) {
-	v := &Verifier{Options: o, rows: map[string]*Row{}, taper: newTaper(o.VirtualTime), token: "evald:" + rand.Text()[:8] + ":",
+	v := &Verifier{Options: o, rows: map[string]*Row{}, token: "evald:" + rand.Text()[:8] + ":",
 		scripts: map[any]*script{}, changes: map[Versions]*change{}, shift: math.MinInt64, callbacks: newCallbacks(),
 		diverged: map[monitorlog.Key]bool{}, raced: map[monitorlog.Key]bool{}, spoiled: map[monitorlog.Key]bool{},
 		due: map[monitorlog.Key]int64{}, headers: [2]map[string]scripts.Header{{}, {}}}
+	v.variations, v.loadEnded = v.findVariations(), time.Now()
+	v.taper = newTaper(o.VirtualTime, v.variations)
 	for side, s := range o.Servers {
 		sha, err := s.Do("SCRIPT", "LOAD", probeSource)
 		if err != nil {
@@ -218,18 +222,21 @@ func (v *Verifier) flush() error {
 	return v.repairRaced()
 }
 
-// sendUnit queues the transaction of a unit, and appends a place for the effects of each call.
-func (v *Verifier) sendUnit(side int, u *unit, shown []effects) []effects {
+// sendUnit queues the transaction of a unit. marker is the index of its first call in the batch.
+func (v *Verifier) sendUnit(side int, u *unit, marker int) {
 	s := v.Servers[side]
 	s.send("MULTI")
-	s.send(v.probe(s, u.keys, noValues)...)
+	if len(v.codecs) > 0 && !v.VirtualTime { // the call may remove a part of a value that has expired on the other side
+		s.send(v.probe(s, u.keys, smallValues)...)
+	} else {
+		s.send(v.probe(s, u.keys, noValues)...)
+	}
 	for i, c := range u.calls {
 		tape := ""
 		if side == 1 {
 			tape = u.outcomes[0][i].tape
 		}
-		v.mark(s, strconv.Itoa(len(shown)))
-		shown = append(shown, effects{edited: c.IsFunction() || c.Sources[0] != c.Sources[1]})
+		v.mark(s, strconv.Itoa(marker+i))
 		s.send("SELECT", strconv.Itoa(c.DB))
 		if v.Shared[side] != nil && c.isFlush() {
 			s.send("SELECT", strconv.Itoa(c.DB)) // for its OK: addFlush has done the work
@@ -240,25 +247,40 @@ func (v *Verifier) sendUnit(side int, u *unit, shown []effects) []effects {
 	v.mark(s, endOfCalls)
 	s.send(v.probe(s, u.keys, smallValues)...)
 	s.send("EXEC")
-	return shown
 }
 
 // run runs the batch on one side.
 func (v *Verifier) run(side int) error {
 	s, spans := v.Servers[side], make([][2]int, len(v.batch)) // of each unit's replies
+	step := len(v.batch)
+	if len(v.lacking) > 0 || len(v.ports) > 0 && v.ports[0].side != side {
+		step = 1 // a C module may crash its server, which then sends no reply of the pipeline
+	}
 	var shown []effects
-	for n, u := range v.batch {
-		s.sendAs(v.callerOf(u), func() {
-			from := s.pending
-			shown = v.sendUnit(side, u, shown)
-			spans[n] = [2]int{from, s.pending}
-		})
+	for _, u := range v.batch {
+		for _, c := range u.calls {
+			shown = append(shown, effects{edited: c.IsFunction() || c.Sources[0] != c.Sources[1]})
+		}
 	}
 	var replies []reply.Value
-	err := v.observe(s, shown, func() (err error) {
-		if replies, err = s.exchange(); err != nil {
-			return err
+	err := v.observe(s, shown, func() error {
+		n, marker := 0, 0
+		for v.running = range slices.Chunk(v.batch, step) {
+			for _, u := range v.running {
+				s.sendAs(v.callerOf(u), func() {
+					from := len(replies) + s.pending
+					v.sendUnit(side, u, marker)
+					spans[n] = [2]int{from, len(replies) + s.pending}
+				})
+				n, marker = n+1, marker+len(u.calls)
+			}
+			more, err := s.exchange()
+			if err != nil {
+				return err
+			}
+			replies = append(replies, more...)
 		}
+		v.running = nil
 		return v.awaitCallbacks(s)
 	})
 	if err != nil {
@@ -317,14 +339,15 @@ func (v *Verifier) judge(u *unit) {
 	}
 	for i, c := range u.calls {
 		a, b := u.outcomes[0][i], u.outcomes[1][i]
-		first, second, d := v.render(a.reply), v.render(b.reply), ofKeys[i]
-		if c.repeated && (raced || first == second && d == nil) { // the first attempt was counted
+		first, d := v.render(a.reply), ofKeys[i]
+		ofReply, cause := v.compareOutcomes(u, i)
+		if c.repeated && (raced || ofReply == nil && d == nil) { // the first attempt was counted
 			continue
 		}
 		row := v.row(c)
 		d = cmp.Or(d, v.compareEffects(row, c, [2]*effects{a.effects, b.effects}), b.undeclared)
-		if first != second {
-			d = differ("reply", first, second)
+		if ofReply != nil {
+			d = ofReply
 			d.Lacking = v.lacking[c.Name()]
 		} else if d != nil && a.reply.Kind == '-' && (c.IsScript() || c.IsFunction()) && strings.Contains(a.reply.Text, " script: ") {
 			d.Rollback = v.rollbackSide()
@@ -346,8 +369,8 @@ func (v *Verifier) judge(u *unit) {
 			row.skip(c, "both sides reply "+shorten(first, 200))
 		case c.taped && v.taper.failed(c, a.reply):
 			row.skip(c, "verify's wrapper fails on both sides with "+shorten(first, 200))
-		case b.cause != "":
-			row.Depends[b.cause]++
+		case cause != "" || b.cause != "":
+			row.Depends[cmp.Or(b.cause, cause)]++
 			row.Passed++
 		default:
 			row.Equal++
@@ -364,8 +387,9 @@ func (v *Verifier) judge(u *unit) {
 	for i, key := range u.keys {
 		if ran && u.after[0].expiry(i) == absent {
 			delete(v.large, key)
+			delete(v.relative, key)
 		} else if ran {
-			v.Saw(key, len(u.after[0].value(i).Text))
+			v.saw(key, len(u.after[0].value(i).Text))
 		}
 		if (ofModule || follows) && differs && !raced && (!ran || v.diverged[key]) { // so that the later calls show only their own faults
 			v.spoiled[key] = true

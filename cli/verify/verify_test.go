@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/bench/monitorlog"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/tests/testutil/testwait"
 )
 
@@ -20,12 +21,20 @@ type pair struct {
 	servers [2]*evaldtest.Server
 }
 
-func newPair(t *testing.T) *pair {
+// newPair takes no libraries, or the module of each side.
+func newPair(t *testing.T, modules ...string) *pair {
 	p, o := &pair{t: t}, Options{Commands: command.NewTable(command.Families()...), Progress: func(string, int, int) {}}
 	for side := range p.servers {
 		config := map[string]string{"enable-debug-command": "yes"}
 		p.servers[side] = evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0), Config: config})
 		o.Servers[side] = p.connect(func() (net.Conn, error) { return p.servers[side].Dial(t.Context(), "", "") })
+	}
+	for side, source := range modules {
+		p.check(o.Servers[side].run("FUNCTION", "LOAD", source))
+	}
+	if len(modules) > 0 {
+		inspect := func(sources []string) ([]*scripting.Inspected, error) { return scripting.InspectModules(sources, nil) }
+		p.check(new(Code).PrepareModules(&o, [2][]string{modules[:1], modules[1:]}, inspect))
 	}
 	v, err := New(o)
 	p.check(err)

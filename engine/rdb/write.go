@@ -23,6 +23,8 @@ const DefaultListNode = -2
 type Writer struct {
 	// NoCompression switches LZF off, as rdbcompression no does.
 	NoCompression bool
+	// OnFormat, if set, gets the format of each write in the save callback of a Lua module. It must not keep the bytes.
+	OnFormat func(format []byte)
 
 	buf    []byte
 	lp     []byte

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/tests/testutil/proctest"
+	"github.com/evald/evald/tests/testutil/tcpproxy"
 	"github.com/evald/evald/tests/testutil/testtier"
 )
 
@@ -125,4 +126,22 @@ func TestRecordModuleOfAFile(t *testing.T) {
 		}
 	}
 	proctest.Tool(t, bin, `BAG.PUT +\d+(?s:.*)\n0 of \d+ calls and 0 of 2 keys differ`, "verify", "--recording", dir)
+}
+
+func TestVerifyNamesTheCallOfACrash(t *testing.T) {
+	testtier.Slow(t)
+	bin, dir := proctest.Build(t), t.TempDir()
+	original := startOriginal(t, bin)
+	proxy := tcpproxy.Start(t, original.Addr, tcpproxy.Options{BeforeRequest: func(chunk []byte) {
+		if strings.Contains(string(chunk), "fatal") {
+			original.Kill()
+		}
+	}})
+	writeIn(t, dir, "bag.lua", strings.Replace(bagPort, "    return 0", "    return -1", 1))
+	var log strings.Builder
+	for i, line := range []string{`"BAG.SIZE" "k"`, `"BAG.PUT" "9000" "k" "a"`, `"BAG.PUT" "9000" "k" "fatal"`, `"BAG.SIZE" "k"`} {
+		fmt.Fprintf(&log, "%d.000000 [0 127.0.0.1:5000] %s\n", 1700000000+min(i, 1), line)
+	}
+	proctest.Tool(t, bin, proctest.AcrossLines("!BAG.SIZE: the reply differs.*has crashed or was stopped in #3: BAG.PUT 9000 k fatal"),
+		"verify", "--monitor", writeIn(t, t.TempDir(), "log", log.String()), "--addr", proxy.Addr, "--dir", dir)
 }

@@ -118,10 +118,12 @@ func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
 	return nil
 }
 
-// fieldTags has the tag of each letter of a format, and 0 for other bytes.
-var fieldTags = [256]rdb.ModuleTag{'i': rdb.IntField, 'q': rdb.IntField, 'd': rdb.DoubleField, 'f': rdb.FloatField, 's': rdb.StringField}
+// fieldTags has the tag of each letter of a format, and 0 for other bytes. The letters for counts and times act like i. They tell
+// the tools which items depend on the clock: see cli/moduledump.
+var fieldTags = [256]rdb.ModuleTag{'i': rdb.IntField, 'q': rdb.IntField, 'd': rdb.DoubleField, 'f': rdb.FloatField, 's': rdb.StringField,
+	'n': rdb.IntField, 't': rdb.IntField, 'T': rdb.IntField, 'e': rdb.IntField, 'E': rdb.IntField, 'r': rdb.IntField, 'R': rdb.IntField}
 
-const errFormatLetter = "the format has the letters i, q, d, f and s"
+const errFormatLetter = "the format has the letters i, q, d, f and s, and n, t, e, r, T, E and R for counts and times"
 
 // readFields is read(format).
 func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
@@ -139,7 +141,7 @@ func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
 			hs.host.Throw(c, "a field is missing or has the wrong type")
 		}
 		switch letter {
-		case 'i':
+		case 'i', 'n', 't', 'T', 'e', 'E', 'r', 'R':
 			if n := int64(f.Int); n < -signature.MaxInteger || n > signature.MaxInteger {
 				hs.host.Throw(c, "an integer is out of range")
 			}
@@ -157,14 +159,17 @@ func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
 
 // writeFields is write(format, ...). settled is the length of the payload that the budget has been charged for.
 func (hs *API) writeFields(c *lua.Call, out *rdb.Writer, key []byte, settled *int) {
-	arg := 2
-	for _, letter := range c.CheckBytes(1) {
+	arg, format := 2, c.CheckBytes(1)
+	if out.OnFormat != nil {
+		out.OnFormat(format)
+	}
+	for _, letter := range format {
 		f := rdb.ModuleField{Tag: fieldTags[letter]}
 		switch letter {
 		case 'k':
 			f.Tag, f.String = rdb.StringField, key
 			arg--
-		case 'i':
+		case 'i', 'n', 't', 'T', 'e', 'E', 'r', 'R':
 			f.Int = uint64(checkInteger(c, arg, -signature.MaxInteger, signature.MaxInteger))
 		case 'q':
 			f.Int = check64(c, arg)

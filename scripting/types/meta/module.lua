@@ -51,6 +51,7 @@
 ---@field merge? fun(parts: any[], ...): any makes the reply from what the callback has returned on each shard
 ---@field summary? string what it does, for COMMAND DOCS
 ---@field flags? (redis.Flag|'fast'|'blocking'|'fifo'|'verbatim'|'no-repeats')[]
+---@field varies? string the order and times in the reply that `evald verify` lets differ, such as '{field value}' or 'ttl:ms'
 ---@field categories? string[] more ACL categories
 ---@field errors? table<string, string> error replies by the name of an argument, '*' for the other arguments, 'syntax' or 'arity'
 
