@@ -81,7 +81,7 @@ func (a *App) migrate(c *cli.Context) error {
 		context.AfterFunc(ctx, func() { conn.Close() })
 		servers[i] = &migrate.Server{Addr: e.addr, Conn: conn, User: e.user, Password: e.password, TLS: e.tls, Dial: e.openNode}
 	}
-	m.To, m.From, m.Codecs = servers[0], servers[1], a.Codecs
+	m.To, m.From, m.Codecs, m.Inspect = servers[0], servers[1], a.Codecs, a.InspectModules
 	if c.Bool("back") {
 		m.To, m.From = m.From, m.To
 	}

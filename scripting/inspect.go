@@ -19,6 +19,7 @@ type Inspected struct {
 	Requires        []string        // directly or through others, without bundled libraries
 	Commands        []*command.Spec // nothing can be run by them
 	Types           []string
+	Wakes           bool                // one of them has a wake callback
 	Codecs          engine.ModuleCodecs // of the types that have RDB callbacks
 
 	opened []*library // by the codecs
@@ -51,7 +52,7 @@ func InspectModules(sources []string, bundle func() Bundle) (list []*Inspected, 
 			}
 		}
 		for _, t := range lib.types() {
-			in.Types = append(in.Types, t.Name)
+			in.Types, in.Wakes = append(in.Types, t.Name), in.Wakes || t.Wakes()
 			if has, _ := t.RDB(); has {
 				k := &luaCodec{library: lib.name, typeName: t.Name, sources: byName, bundle: bundle, compiles: &r.modules.compiles,
 					covered: &in.opened}

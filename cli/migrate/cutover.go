@@ -23,12 +23,19 @@ func (m *Migration) cutover(ctx context.Context) error {
 	if err := m.protectSource(); err != nil {
 		return err
 	}
+	timers, err := m.hasTimers(m.From, m.To)
+	if err != nil {
+		return err
+	}
 	if err := m.CatchUp(ctx); err != nil {
 		return err
 	}
 	target, err := m.findReplica(ctx)
 	if err != nil {
 		return err
+	}
+	if timers {
+		return m.stepDown(ctx, target["ip"], target["port"])
 	}
 	began, timeout := time.Now(), strconv.FormatInt(m.MaxPause.Milliseconds(), 10)
 	if err := m.From.run("FAILOVER", "TO", target["ip"], target["port"], "TIMEOUT", timeout); err != nil {
@@ -160,10 +167,14 @@ func (m *Migration) completeCutover(ctx context.Context, began time.Time) error 
 	if !began.IsZero() {
 		m.say("writes were paused for at most %d ms", time.Since(began).Milliseconds()+1)
 	}
+	m.announceCutover()
+	return nil
+}
+
+func (m *Migration) announceCutover() {
 	m.persist(m.From)
 	m.persist(m.To)
 	m.say("cutover complete: point the clients at %s. %s is now its read-only replica", m.To.Addr, m.From.Addr)
-	return nil
 }
 
 // pointsAtTarget reports whether From's primary is To, and not a third server that may still accept writes.

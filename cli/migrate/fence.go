@@ -167,7 +167,11 @@ func (c *clusterMigration) stopWrites(ctx context.Context, f fence) error {
 		if err == nil && !p.linked && config.number(fenceParameter) < fenceBase {
 			return fmt.Errorf("%s has lost its fence, and may have writes that evald lacks", p.From.Addr)
 		}
-		return cmp.Or(err, p.From.run("CLIENT", "PAUSE", pause, "WRITE"))
+		timers, failed := p.hasTimers(p.From, p.To)
+		if err := cmp.Or(err, failed); err != nil || timers {
+			return err
+		}
+		return p.From.run("CLIENT", "PAUSE", pause, "WRITE")
 	})
 	if err != nil {
 		return err

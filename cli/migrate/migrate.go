@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/cluster/remote"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/ctxtime"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/redisrepl"
 )
 
@@ -25,6 +26,8 @@ type Migration struct {
 	Out      io.Writer
 	// Codecs returns those of a server with the libraries of a FUNCTION DUMP payload, to compare the values of modules. It may be nil.
 	Codecs func(libraries []byte) (engine.ModuleCodecs, error)
+	// Inspect loads the modules among some libraries. It may be nil.
+	Inspect func(sources []string) ([]*scripting.Inspected, error)
 
 	CheckOnly bool          // stop after the preflight report
 	Replace   bool          // To may lose the data that it has
@@ -61,7 +64,7 @@ func (m *Migration) runPair(ctx context.Context) error {
 	case err != nil:
 		return err
 	case m.Cutover && !m.CheckOnly && (from.primary != "" || from.failingOver):
-		return m.resumeCutover(ctx)
+		return m.resumeCutover(ctx, from)
 	case from.primary != "" && (to.primary == "" && from.follows(m.To.Addr, to) || !from.up):
 		return fmt.Errorf("%s is a replica of %s. If a cutover was interrupted, run that command again", m.From.Addr, from.primary)
 	case m.Back && to.primary == "":
@@ -80,7 +83,9 @@ func (m *Migration) runPair(ctx context.Context) error {
 	}
 	left, err := m.omissions(true, true) // before the source drops its jobs
 	if err == nil && m.Cutover {
-		err = m.cutover(ctx)
+		if err = m.cutover(ctx); err == nil {
+			err = m.restoreDropped(ctx, m.To, m.From)
+		}
 	}
 	if err == nil {
 		m.conclude(left)
@@ -88,8 +93,16 @@ func (m *Migration) runPair(ctx context.Context) error {
 	return err
 }
 
-func (m *Migration) resumeCutover(ctx context.Context) error {
-	if err := m.completeCutover(ctx, time.Time{}); err != nil {
+func (m *Migration) resumeCutover(ctx context.Context, from role) (err error) {
+	if host := from.steppedDown(); host != "" {
+		err = m.resumeStepDown(ctx, host)
+	} else {
+		err = m.completeCutover(ctx, time.Time{})
+	}
+	if err == nil {
+		err = m.restoreDropped(ctx, m.To, m.From)
+	}
+	if err != nil {
 		return err
 	}
 	left, err := m.omissions(true, false)

@@ -130,7 +130,8 @@ func TestExpiryTimesOfACModule(t *testing.T) {
 		{m.From, 5000, 9000, true, 0},
 	} {
 		side := func(at int) []resp.Value { return []resp.Value{resp.IntegerValue(at), payload, resp.NullValue()} }
-		v := &verifier{Migration: m, port: tt.port, expiries: map[string][2]int64{}}
+		v := newVerifier(m)
+		v.port = tt.port
 		compare := func(from, to int) ([]string, error) {
 			return v.differing([]string{"k"}, func([][]string) (_, _ []resp.Value, _ error) { return side(from), side(to), nil })
 		}
@@ -154,15 +155,8 @@ redis.register_module{}.type{name = 'some-type', fields = {'name:string', 'at', 
   load = function(v, read) v.name, v.at, v.left = read('seR') end}}`
 
 func TestTimesInsideValues(t *testing.T) {
-	codecs, err := scripting.LibraryCodecs(new(rdb.Writer).Functions(slices.Values([][]byte{[]byte(timesPort)})), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
 	const now, hour = 1_000_000_000, 3_600_000
-	value := func(name string, at, left uint64) []byte {
-		return new(rdb.Writer).Module(rdb.ModuleData{Name: "some-type", Fields: []rdb.ModuleField{
-			{Tag: rdb.StringField, String: []byte(name)}, {Tag: rdb.IntField, Int: at}, {Tag: rdb.IntField, Int: left}}})
-	}
+	codecs, value := timesCodecs(t), timesValue
 	for _, tt := range []struct {
 		name       string
 		from, to   []byte
@@ -180,8 +174,8 @@ func TestTimesInsideValues(t *testing.T) {
 		{"missing key that is due", value("a", now-hour, 0), nil, true, false},
 	} {
 		m := &newLab().Migration
-		v := &verifier{Migration: m, codecs: codecs, deployed: map[string]bool{"some-type": true}, lossy: map[string]string{}, port: m.To,
-			portStarted: time.Now().Add(-time.Hour)}
+		v := newVerifier(m)
+		v.codecs, v.deployed["some-type"], v.port, v.portStarted = codecs, true, m.To, time.Now().Add(-time.Hour)
 		same, err := v.equal("k", [2]dump{{tt.from, -1, now}, {tt.to, -1, now}}, 0)
 		if err != nil || same != tt.same || (v.lateBy > 0) != tt.late || len(v.lossy) > 0 {
 			t.Errorf("%s: equal is %v, late by %v, lossy %v, %v; want %v, late: %v", tt.name, same, v.lateBy, v.lossy, err, tt.same, tt.late)

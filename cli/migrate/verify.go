@@ -49,12 +49,20 @@ type verifier struct {
 	lateBy   time.Duration
 
 	portStarted time.Time // of its process
+
+	unpausable bool // see unpaused.go
+	mismatches map[string]mismatch
+	busy       []string // keys that were not compared in full, because they kept changing
+}
+
+func newVerifier(m *Migration) *verifier {
+	return &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{},
+		expiries: map[string][2]int64{}, mismatches: map[string]mismatch{}}
 }
 
 // Verify compares every key and library of both servers, with the attributes that the link carries.
 func (m *Migration) Verify(ctx context.Context) error {
-	v := &verifier{Migration: m, shown: time.Now(), deployed: map[string]bool{}, lossy: map[string]string{},
-		expiries: map[string][2]int64{}}
+	v := newVerifier(m)
 	both, err := m.From.info("keyspace")
 	to, failed := m.To.info("keyspace")
 	if err := cmp.Or(err, failed, v.findCodecs()); err != nil {
@@ -62,6 +70,9 @@ func (m *Migration) Verify(ctx context.Context) error {
 	}
 	link, err := m.To.role()
 	if err != nil {
+		return err
+	}
+	if v.unpausable, err = m.hasTimers(m.From, m.To); err != nil {
 		return err
 	}
 	v.exact = link.fields["link_carries_attributes"] == "1"
@@ -124,13 +135,19 @@ func (v *verifier) extra(keys []string) (list []string, err error) {
 // settle clears the suspects, or names those that really differ.
 func (v *verifier) settle(ctx context.Context) (err error) {
 	defer clear(v.expiries)
+	defer clear(v.mismatches)
 	paused := func(commands [][]string) (from, to []resp.Value, err error) { return v.readPaused(ctx, commands) }
 	for keys := range slices.Chunk(v.suspects, pageKeys) {
 		for round := 0; len(keys) > 0; round++ {
 			read := v.read
+			if round == retries+2 && v.unpausable {
+				if keys = v.withoutBusy(keys); len(keys) == 0 {
+					break
+				}
+			}
 			if round == retries+2 {
 				return fmt.Errorf("at least %d key(s) differ: %.80q", len(keys), keys[:min(len(keys), shownKeys)])
-			} else if round >= retries {
+			} else if round >= retries && !v.unpausable {
 				read = paused
 			}
 			if err := v.CatchUp(ctx); err != nil {
@@ -292,9 +309,13 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 	}
 	timed := values[0].Timed() || values[1].Timed()
 	if sums[0] == sums[1] || !timed || values[0] == nil && sums[0] != "" || values[1] == nil && sums[1] != "" {
+		if sums[0] != sums[1] {
+			v.noteMismatch(key, sums[:1])
+		}
 		return sums[0] == sums[1], nil
 	}
 	if values[0] != nil && values[1] != nil && sides[0].expireAt != sides[1].expireAt {
+		v.noteMismatch(key, []string{fmt.Sprint(sides[0].expireAt)})
 		return false, nil
 	}
 	// A relative time starts to run when it reaches the port, which cannot have lagged for longer than it has been up.
@@ -302,9 +323,18 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 	if side := slices.Index([]*Server{v.From, v.To}, v.port); side >= 0 {
 		tolerance.Late[side] = time.Since(v.portStarted).Milliseconds()
 	}
+	if v.port == v.From { // a C module may remove what is due also on a replica
+		tolerance.Behind[0] = v.lateBy.Milliseconds()
+	}
 	r := moduledump.Compare(values, tolerance)
 	if by := time.Duration(r.LateBy) * time.Millisecond; !r.Differs && by > v.lateBy {
 		v.lateKey, v.lateBy = key, by
+	}
+	if r.Differs && r.Records == nil {
+		v.noteMismatch(key, r.Texts[:1])
+	} else if r.Differs && v.noteMismatch(key, r.Records) && len(sides[0].payload) >= largeDump {
+		v.busy = append(v.busy, key)
+		return true, nil
 	}
 	return !r.Differs, nil
 }
@@ -336,6 +366,8 @@ func (v *verifier) checkPorts() error {
 	r := report{Migration: v.Migration}
 	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on evald, such as %.80q. That is expected if the C module saves or "+
 		"replicates relative times, and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
+	r.warning(len(v.busy) > 0, "%d key(s) kept changing, and only what stayed the same for a while was compared: %.80q", len(v.busy),
+		v.busy[:min(len(v.busy), shownKeys)])
 	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {
 		r.risk(riskLossyPort, true, "the rdb callbacks of type %s do not save all that they have loaded, as of key %.80q", name, v.lossy[name])
 	}

@@ -114,12 +114,15 @@ func (r record) String() string {
 type Tolerance struct {
 	Lag  int64    // in both directions
 	Late [2]int64 // by how much more a time may be later on each side
+	// Behind is by how much each side's times are known to be later. The other may have removed a record that much earlier.
+	Behind [2]int64
 }
 
 // A Result is the outcome of Compare.
 type Result struct {
 	Differs bool
 	Texts   [2]string // of the first items that differ. It is "" for a side that lacks them
+	Records []string  // the texts of all records that differ, without their times, and sorted. It is nil if other items differ
 	LateBy  int64     // the largest gap that only Tolerance.Late has allowed, in ms
 }
 
@@ -162,9 +165,9 @@ func Compare(sides [2]*Value, t Tolerance) (r Result) {
 			continue
 		}
 		for side, rec := range [2]*record{x, y} {
-			if rec != nil && !sides[side].due(*rec, t.Lag) {
+			if rec != nil && !sides[side].due(*rec, t.Lag+t.Behind[side]) {
 				only[side] = append(only[side], *rec)
-				r.Differs = true
+				r.Differs, r.Records = true, append(r.Records, rec.text)
 			}
 		}
 	}

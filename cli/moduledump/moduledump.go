@@ -32,6 +32,8 @@ type Value struct {
 	Saved []byte // a payload
 	// Lossless says whether Saved has the same items as the dump, in any order. Another version may have other items, and is lossless.
 	Lossless bool
+	// Period is the time in ms from load to the deadline that it has set, unless the dump has an expiry. A repeating timer is such a value.
+	Period int64
 
 	letters []byte // one for each item of Saved, and endOfWrite after each write
 	fields  *rdb.ModuleData
@@ -63,6 +65,9 @@ func Read(codec engine.ModuleCodec, key string, payload []byte, now int64) (*Val
 		return nil, err
 	}
 	v.fields = after.Module
+	if !bytes.ContainsAny(v.letters, "eErR") {
+		v.Period = max(0, value.Deadline()-began.UnixMilli())
+	}
 	v.Lossless = before.Module.Version != after.Module.Version || v.keeps(before.Module)
 	return v, nil
 }
