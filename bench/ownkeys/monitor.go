@@ -126,6 +126,9 @@ func (m *monitor) observe(line string) bool {
 	}
 	keys, writes := m.writes(args)
 	m.foreignScript = m.foreignScript || writes
+	if !writes { // the module's timer has written them
+		byModule = nil
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, key := range append(byModule, keys...) {

@@ -35,6 +35,7 @@ func (v *Verifier) Finish() (*Report, error) {
 	}
 	v.report.OtherGaps = slices.Concat(v.report.OtherGaps, v.unmeasured(), v.reportCallbacks())
 	v.report.Tolerance = v.tolerance()
+	v.compareWoken()
 	v.report.findEvidence()
 	if err := v.reportModules(); err != nil {
 		return nil, err
@@ -55,7 +56,16 @@ func (v *Verifier) compareAll() error {
 		}
 		_, _ = s.Do("CLIENT", "NO-TOUCH", "ON") // the server may have others' keys. Redis 7.0 refuses it
 	}
-	err := v.ignoreMonitors(v.compareDatabases)
+	var found []keyDifference
+	err := v.ignoreMonitors(func() error { return v.compareDatabases(&found) })
+	for _, f := range found {
+		if v.isWoken(f.key) {
+			continue
+		}
+		if v.report.DifferentKeys++; f.Difference != nil && len(v.report.KeyExamples) < maxKeyExamples {
+			v.report.KeyExamples = append(v.report.KeyExamples, f.Difference)
+		}
+	}
 	if err == nil {
 		err = v.readCoverage(false)
 	}
@@ -63,7 +73,13 @@ func (v *Verifier) compareAll() error {
 	return err
 }
 
-func (v *Verifier) compareDatabases() error {
+// A keyDifference is a key that differs at the end. It has no Difference if a call has caused that.
+type keyDifference struct {
+	key monitorlog.Key
+	*Difference
+}
+
+func (v *Verifier) compareDatabases(found *[]keyDifference) error {
 	for side, s := range v.Servers {
 		info, err := s.Info()
 		if err != nil {
@@ -77,7 +93,7 @@ func (v *Verifier) compareDatabases() error {
 			}
 			for page, err := range remote.Scan(inDB, remote.ScanStart, "COUNT", "64") {
 				if err == nil {
-					err = v.comparePage(side, db, page.Keys)
+					err = v.comparePage(side, db, page.Keys, found)
 				}
 				if err != nil {
 					return err
@@ -90,7 +106,7 @@ func (v *Verifier) compareDatabases() error {
 	return nil
 }
 
-func (v *Verifier) comparePage(side, db int, names []string) error {
+func (v *Verifier) comparePage(side, db int, names []string, found *[]keyDifference) error {
 	keys := make([]monitorlog.Key, len(names))
 	for i, name := range names {
 		keys[i] = monitorlog.Key{DB: db, Name: name}
@@ -105,10 +121,10 @@ func (v *Verifier) comparePage(side, db int, names []string) error {
 		}
 		v.report.Keys++
 		if d := v.compareKey(key, s, i, v.tolerance()); d != nil && !v.fieldExpiring(s, i) {
-			v.report.DifferentKeys++
-			if !v.diverged[key] && len(v.report.KeyExamples) < maxKeyExamples {
-				v.report.KeyExamples = append(v.report.KeyExamples, d)
+			if v.diverged[key] {
+				d = nil
 			}
+			*found = append(*found, keyDifference{key, d})
 		} else {
 			v.checkDumps(key, s, i)
 		}

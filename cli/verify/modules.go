@@ -172,13 +172,13 @@ func (m *Modules) addOriginals(table *command.Table, s *Server) {
 func (m *Modules) Loads(side int, key monitorlog.Key, payload []byte) {
 	m.saw(key, len(payload))
 	name, _, _ := rdb.ModuleType(payload)
-	if side == 1 || m.codecs[name].Read == nil {
+	if side == 1 || m.codecs[name].Read == nil || len(m.relative) >= maxDue {
 		return
 	}
 	if m.loadBegan.IsZero() {
 		m.loadBegan = time.Now()
 	}
-	if value, err := moduledump.Read(m.codecs[name], key.Name, payload, 0); err == nil && value.Relative() && len(m.relative) < maxDue {
+	if value, err := moduledump.Read(m.codecs[name], key.Name, payload, 0); err == nil && (value.Relative() || value.Period > 0) {
 		m.relative[key] = true
 	}
 }

@@ -122,13 +122,17 @@ func (v *Verifier) metRace(u *unit) (met bool) {
 		for side, before := range u.before { // Redis 7.0's clock moves within a transaction
 			excused = excused || !v.VirtualTime && before.expiry(i) >= 0 && before.expiry(i) <= u.after[side].now()
 		}
-		if !v.VirtualTime && !v.diverged[key] && v.compareKey(key, u.after, i, v.tolerance()) != nil {
+		if v.isWoken(key) {
+			excused = true
+		} else if !v.VirtualTime && !v.diverged[key] && v.compareKey(key, u.after, i, v.tolerance()) != nil {
 			differs, excused = true, excused || v.fieldExpiring(u.after, i)
 		}
 	}
 	if met = met || differs && (excused || v.recordExpiring(u)); met {
 		for _, key := range u.keys {
-			v.raced[key] = true
+			if !v.isWoken(key) { // a copy would have the writes of timers that are still to come on the second side
+				v.raced[key] = true
+			}
 		}
 	}
 	return met

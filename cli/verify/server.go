@@ -43,6 +43,7 @@ type Server struct {
 	rollback string     // its script-rollback; "no" for Redis
 	undo     [][]string // the commands that take back what the replay has set up
 	background
+	woken
 }
 
 // NewServer takes a connection that speaks RESP2. The caller closes it.

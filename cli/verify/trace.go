@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/bench/monitorlog"
+	"github.com/evald/evald/bench/ownkeys"
 	"github.com/evald/evald/engine/command"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -72,9 +73,12 @@ func (v *Verifier) observe(s *Server, calls []effects, work func() error) error 
 	return v.listen(s, func() error { return v.readEffects(s, calls) }, work)
 }
 
-// ignoreMonitors runs work on both sides, and discards what MONITOR shows of it.
+// ignoreMonitors runs work on both sides, and discards what MONITOR shows of it. Only the writes of deadlines are noted.
 func (v *Verifier) ignoreMonitors(work func() error) error {
 	discard := func(s *Server, work func() error) error {
+		if v.portWakes() {
+			return v.observe(s, nil, work)
+		}
 		return v.listen(s, func() error {
 			for end := []byte(v.token + endOfBatch); ; {
 				if line, err := s.monitor.in.ReadSlice('\n'); bytes.Contains(line, end) || err != nil && err != bufio.ErrBufferFull {
@@ -131,10 +135,15 @@ func (v *Verifier) readEffects(s *Server, calls []effects) error {
 			call, current = nil, nil
 		case strings.HasSuffix(head, " "+monitorlog.CallbackClient):
 			current = s.callbackBegins(words)
+		case call == nil && ownkeys.IsModuleClient(head[strings.LastIndexByte(head, ' ')+1:]):
+			current = nil
+			v.noteWoken(s, line, words, true)
 		case !strings.HasSuffix(head, " "+monitorlog.ScriptClient):
 			current = call
 		case current != nil:
 			v.addEffect(current, line, words)
+		default:
+			v.noteWoken(s, line, words, false)
 		}
 	}
 }

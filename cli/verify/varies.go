@@ -173,6 +173,9 @@ func (v *Verifier) compareReplies(args []string, a, b reply.Value, tolerance int
 func (v *Verifier) compareOutcomes(u *unit, i int) (d *Difference, cause string) {
 	a, b, tolerance := u.outcomes[0][i], u.outcomes[1][i], v.toleranceFor(u.keys...)
 	d, cause = v.compareReplies(u.calls[i].Args, a.reply, b.reply, tolerance)
+	if d != nil && v.variations.of(u.calls[i].Args).Has(replyshape.Millis, replyshape.Seconds) {
+		d, cause = v.compareReplies(u.calls[i].Args, a.reply, b.reply, tolerance+v.drift(u))
+	}
 	for _, r := range b.replaced {
 		if d != nil || len(r.Elems) != 3 {
 			break

@@ -74,6 +74,7 @@ type Verifier struct {
 	variations
 	batch []*unit
 	now   int64 // of the last call, in Unix microseconds
+	began int64 // by the first side's clock, in Unix ms
 	shift int64 // from the log's times to what TIME returns on real clocks
 
 	waiting waiters
@@ -116,7 +117,7 @@ func New(o Options) (*Verifier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w (verify needs evald, Valkey, or Redis 7 or later)", err)
 	}
-	v.now = s[0].now() * 1000
+	v.now, v.began = s[0].now()*1000, s[0].now()
 	return v, nil
 }
 
@@ -384,7 +385,11 @@ func (v *Verifier) judge(u *unit) {
 		}
 		differs = differs || d != nil
 	}
+	relative := slices.ContainsFunc(u.keys, func(key monitorlog.Key) bool { return v.relative[key] })
 	for i, key := range u.keys {
+		if relative { // RENAME and COPY pass the value on
+			v.relative[key] = true
+		}
 		if ran && u.after[0].expiry(i) == absent {
 			delete(v.large, key)
 			delete(v.relative, key)
@@ -424,7 +429,7 @@ func (v *Verifier) compareKeys(u *unit) map[int]*Difference {
 		if !old[u.after[0].expiry(i)] && !old[u.after[1].expiry(i)] { // just set, so the lag has no part in it
 			tolerance = min(tolerance, elapsed+rounding)
 		}
-		if elapsed > 0 && v.expiring(u.after, i) { // the clock has moved within the transaction
+		if v.isWoken(key) || elapsed > 0 && v.expiring(u.after, i) { // the clock has moved within the transaction
 			continue
 		}
 		d := v.compareKey(key, u.after, i, tolerance)
