@@ -1,0 +1,48 @@
+-- The timers call TIMER_ECHO, which the test loads beside the module.
+local function load_function()
+  redis.call('FUNCTION', 'LOAD', 'REPLACE', [[#!lua name=timer_echo
+    redis.register_function('timer_echo', function(keys, args) return redis.call('RPUSH', keys[1], unpack(args)) end)]])
+end
+
+test('a timer calls its function once, and is then gone', function()
+  load_function()
+  expect(redis.call('TIMER.NEW', 't', 'timer_echo', 100, 1, 'calls', 'a', 'b')).equals(1)
+  clock.advance(99)
+  expect(redis.call('TIMER.INFO', 't')).equals({'function', 'timer_echo', 'interval', 100, 'remaining', 1, 'loop', 0,
+    'key1', 'calls', 'arg1', 'a', 'arg2', 'b'})
+  clock.advance(500)
+  expect(redis.call('LRANGE', 'calls', 0, -1)).equals({'a', 'b'})
+  expect(redis.call('EXISTS', 't')).equals(0)
+end)
+
+test('a loop repeats until it is killed, also if its function fails', function()
+  load_function()
+  redis.call('TIMER.NEW', 't', 'timer_echo', 100, 'LOOP', 1, 'calls', 'a')
+  redis.call('SET', 'calls', 'not a list')
+  clock.advance(100)
+  redis.call('DEL', 'calls')
+  clock.advance(100)
+  clock.advance(100)
+  expect(redis.call('TIMER.KILL', 't')).equals(1)
+  clock.advance(100)
+  expect(redis.call('LLEN', 'calls')).equals(2)
+end)
+
+test('a new timer replaces any key', function()
+  redis.call('SET', 't', 'text', 'EX', 9)
+  expect(redis.call('TIMER.KILL', 't')).fails('wrong type')
+  expect(redis.call('TIMER.NEW', 't', 'f', 100, 0)).equals(1)
+  expect(redis.call('TIMER.NEW', 't', 'f', 100, 0)).equals(0)
+  expect(redis.call('TTL', 't')).equals(-1)
+  expect(redis.call('TIMER.NEW', 't', 'f', 0, 0)).fails('invalid interval')
+  expect(redis.call('TIMER.NEW', 't', 'f', 100, 2, 'key')).fails('wrong number of arguments')
+end)
+
+test('a dump for Redis has the time that remains', function()
+  redis.call('TIMER.NEW', 't', 'f', 1000, 0)
+  clock.advance(400)
+  local dump = redis.call('DUMP', 't')
+  clock.advance(5000)
+  redis.call('RESTORE', 'restored', 0, dump, 'NOATTRIBUTES')
+  expect(redis.call('TIMER.INFO', 'restored')).equals({'function', 'f', 'interval', 600, 'remaining', 600, 'loop', 0})
+end)
