@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/command"
@@ -55,7 +56,7 @@ func InspectModules(sources []string, bundle func() Bundle) (list []*Inspected, 
 			in.Types, in.Wakes = append(in.Types, t.Name), in.Wakes || t.Wakes()
 			if has, _ := t.RDB(); has {
 				k := &luaCodec{library: lib.name, typeName: t.Name, sources: byName, bundle: bundle, compiles: &r.modules.compiles,
-					covered: &in.opened}
+					covered: &in.opened, now: func() int64 { return time.Now().UnixMicro() }}
 				in.Codecs[t.Name] = module.NewCodec(t.Name, false, k.run)
 			}
 		}

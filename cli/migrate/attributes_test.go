@@ -12,7 +12,7 @@ func TestVerificationComparesEveryAttributeOfAKey(t *testing.T) {
 	sum := func(a rdb.Attributes) string {
 		var w rdb.Writer
 		w.Module(rdb.ModuleData{Name: "some-type"})
-		text, _, err := v.digest("k", dump{payload: w.AddAttributes(a)}, 0)
+		text, _, err := v.digest("k", dump{payload: w.AddAttributes(a)}, 0, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ func TestPortThatSavesItsKey(t *testing.T) {
 		l := newLab()
 		l.Accept = []Risk{tt.accepted}
 		v := &verifier{Migration: &l.Migration, codecs: codecs, deployed: map[string]bool{"some-type": true}, lossy: map[string]string{}}
-		if _, _, err := v.digest("name", dump{payload: setPayload(1, "name", tt.item, "a")}, 0); err != nil {
+		if _, _, err := v.digest("name", dump{payload: setPayload(1, "name", tt.item, "a")}, 0, nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := v.checkPorts(); (err == nil) != tt.passes {

@@ -94,6 +94,7 @@ func (m *Migration) handOver(ctx context.Context, host, port string, began time.
 		m.say("both servers refused writes for at most %d ms: a pause could crash the C module's timers", refused.Milliseconds()+1)
 	}
 	m.announceCutover()
+	m.say("%s now needs a full sync. The way back is open when that has finished", m.From.Addr)
 	return nil
 }
 

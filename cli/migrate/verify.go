@@ -301,9 +301,13 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 	now := max(sides[0].now, sides[1].now)
 	var sums [2]string
 	var values [2]*moduledump.Value
-	for i, d := range sides {
+	order := []int{0, 1} // the C module's dump first: it shows whether the port loses anything, and the port's is mostly like it
+	if v.port == v.From {
+		slices.Reverse(order)
+	}
+	for _, i := range order {
 		var err error
-		if sums[i], values[i], err = v.digest(key, d, now); err != nil {
+		if sums[i], values[i], err = v.digest(key, sides[i], now, values[1-i]); err != nil {
 			return false, err
 		}
 	}
@@ -318,13 +322,14 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 		v.noteMismatch(key, []string{fmt.Sprint(sides[0].expireAt)})
 		return false, nil
 	}
-	// A relative time starts to run when it reaches the port, which cannot have lagged for longer than it has been up.
+	// A relative time starts to run when it reaches a replica: To now, or the port before a cutover. Neither link can have lagged for longer
+	// than the port has been up.
 	tolerance := moduledump.Tolerance{Lag: expirySlack + took}
-	if side := slices.Index([]*Server{v.From, v.To}, v.port); side >= 0 {
-		tolerance.Late[side] = time.Since(v.portStarted).Milliseconds()
+	if v.port != nil {
+		tolerance.Late[1] = time.Since(v.portStarted).Milliseconds()
 	}
 	if v.port == v.From { // a C module may remove what is due also on a replica
-		tolerance.Behind[0] = v.lateBy.Milliseconds()
+		tolerance.Late[0], tolerance.Behind[0] = tolerance.Late[1], v.lateBy.Milliseconds()
 	}
 	r := moduledump.Compare(values, tolerance)
 	if by := time.Duration(r.LateBy) * time.Millisecond; !r.Differs && by > v.lateBy {
@@ -340,8 +345,8 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 }
 
 // digest hashes a key of one side, and also returns the value if a deployed module has saved it. A module that drops a field when it
-// loads a value would make both sides look equal, so it notes that.
-func (v *verifier) digest(key string, d dump, now int64) (sum string, _ *moduledump.Value, err error) {
+// loads a value would make both sides look equal, so it notes that. other is the value of the other side, or nil.
+func (v *verifier) digest(key string, d dump, now int64, other *moduledump.Value) (sum string, _ *moduledump.Value, err error) {
 	if v.exact {
 		sum, err = v.exactDigest(d.payload, d.expireAt, now)
 		return sum, nil, err
@@ -351,9 +356,11 @@ func (v *verifier) digest(key string, d dump, now int64) (sum string, _ *moduled
 		sum, err = digest(v.codecs, d.payload, d.expireAt, now)
 		return sum, nil, err
 	}
-	value, err := moduledump.Read(v.codecs[name], key, d.payload, d.now)
-	if err != nil {
-		return "", nil, err
+	value := other.Like(d.payload, d.now)
+	if value == nil {
+		if value, err = moduledump.Read(v.codecs[name], key, d.payload, d.now); err != nil {
+			return "", nil, err
+		}
 	}
 	if _, known := v.lossy[name]; !value.Lossless && !known {
 		v.lossy[name] = key
@@ -364,7 +371,7 @@ func (v *verifier) digest(key string, d dump, now int64) (sum string, _ *moduled
 // checkPorts reports what the comparison has noticed about the modules.
 func (v *verifier) checkPorts() error {
 	r := report{Migration: v.Migration}
-	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on evald, such as %.80q. That is expected if the C module saves or "+
+	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on one side, such as %.80q. That is expected if the C module saves or "+
 		"replicates relative times, and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
 	r.warning(len(v.busy) > 0, "%d key(s) kept changing, and only what stayed the same for a while was compared: %.80q", len(v.busy),
 		v.busy[:min(len(v.busy), shownKeys)])

@@ -16,6 +16,7 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/engine"
@@ -70,6 +71,32 @@ func Read(codec engine.ModuleCodec, key string, payload []byte, now int64) (*Val
 	}
 	v.Lossless = before.Module.Version != after.Module.Version || v.keeps(before.Module)
 	return v, nil
+}
+
+// Like is a shortcut for Read. It returns nil unless the payload has the items of v in the same order, and differs only in its times.
+func (v *Value) Like(payload []byte, now int64) *Value {
+	if !v.Timed() {
+		return nil
+	}
+	other, err := rdb.DecodeLazily(payload, nil, func(int) {})
+	if err != nil || other.Module == nil || other.Module.Name != v.fields.Name || other.Module.Version != v.fields.Version {
+		return nil
+	}
+	in := other.Module.Reader()
+	for letter, own := range v.items {
+		if letter == endOfWrite {
+			continue
+		}
+		f, ok := in.Next()
+		if !ok || f.Tag != own.Tag || f.Float != own.Float || !bytes.Equal(f.String, own.String) ||
+			f.Int != own.Int && strings.IndexByte(timeLetters, letter) < 0 {
+			return nil
+		}
+	}
+	if _, more := in.Next(); more {
+		return nil
+	}
+	return &Value{Saved: payload, Lossless: true, Period: v.Period, letters: v.letters, fields: other.Module, now: now}
 }
 
 // Timed reports whether any item depends on the clock.

@@ -26,6 +26,9 @@ func TestWritesOfDeadlines(t *testing.T) {
 			Commands: command.NewTable(command.Families()...), Modules: Modules{ports: []*port{{Inspected: &scripting.Inspected{Wakes: true}}}}}}
 		for side, s := range v.Servers {
 			var log strings.Builder
+			if side == 1 { // the call has opened a value that was due
+				log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"` + "\n" + `1.0 [0 lua] "PUBLISH" "c" "m"` + "\n")
+			}
 			log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"` + "\n" + `1.0 [0 lua] "SET" "in a call" "1"` + "\n" + `1.0 [0 127.0.0.1:1] "ECHO" "-"` + "\n")
 			for timer := range 20 {
 				if side == 0 {
@@ -36,8 +39,9 @@ func TestWritesOfDeadlines(t *testing.T) {
 			}
 			s.monitor = NewServer("", nil)
 			s.monitor.in.Reset(strings.NewReader(log.String() + `1.0 [0 127.0.0.1:1] "ECHO" "."` + "\n"))
-			if err := v.readEffects(s, make([]effects, 1)); err != nil {
-				t.Fatal(err)
+			calls := make([]effects, 1)
+			if err := v.readEffects(s, calls); err != nil || len(calls[0].messages) > 0 {
+				t.Fatalf("the call has the messages %v of a deadline, or: %v", calls[0].messages, err)
 			}
 		}
 		v.compareWoken()

@@ -76,6 +76,7 @@ type Row struct {
 
 	recorded map[string]int // calls that have issued each command in the log
 	replayed map[string]bool
+	woken    int // of Raced, the calls on keys that deadlines write. Those writes have a row of their own
 	unproven bool // it has missed a common command
 	unheard  bool // it has published, and only one side has MONITOR
 }
@@ -274,7 +275,7 @@ func (r *Report) Gaps() (gaps []string) {
 	for _, row := range r.Rows {
 		if row.Skipped > 0 {
 			gaps = append(gaps, fmt.Sprintf("%s: %d of %d calls skipped, first at %s", row.Name, row.Skipped, row.Calls, row.SkipReason))
-		} else if 2*row.Raced > row.Calls {
+		} else if 2*(row.Raced-row.woken) > row.Calls {
 			gaps = append(gaps, row.Name+": most calls met a key that had expired on one side only")
 		}
 	}

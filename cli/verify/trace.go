@@ -114,6 +114,8 @@ func (v *Verifier) listen(s *Server, read, work func() error) error {
 func (v *Verifier) readEffects(s *Server, calls []effects) error {
 	marker := `"ECHO" "` + v.token
 	var call, current *effects
+	var issued [][2]string // since the last marker: the lines of scripts, and their words
+	last := -1
 	for {
 		line, err := s.monitor.in.ReadString('\n')
 		if err != nil {
@@ -130,7 +132,15 @@ func (v *Verifier) readEffects(s *Server, calls []effects) error {
 		case marked && text == endOfBatch:
 			return nil
 		case marked && err == nil && number < len(calls):
-			call, current = &calls[number], &calls[number]
+			if number <= last { // evald has rolled the unit back, has woken a value, and begins again
+				for _, l := range issued {
+					v.noteWoken(s, l[0], l[1], false)
+				}
+				for i := number; i <= last; i++ {
+					calls[i] = effects{edited: calls[i].edited}
+				}
+			}
+			call, current, issued, last = &calls[number], &calls[number], nil, number
 		case marked:
 			call, current = nil, nil
 		case strings.HasSuffix(head, " "+monitorlog.CallbackClient):
@@ -142,6 +152,9 @@ func (v *Verifier) readEffects(s *Server, calls []effects) error {
 			current = call
 		case current != nil:
 			v.addEffect(current, line, words)
+			if call != nil && v.portWakes() {
+				issued = append(issued, [2]string{line, words})
+			}
 		default:
 			v.noteWoken(s, line, words, false)
 		}

@@ -358,6 +358,9 @@ func (v *Verifier) judge(u *unit) {
 		switch {
 		case raced:
 			row.Raced++
+			if slices.ContainsFunc(u.keys, v.isWoken) {
+				row.woken++
+			}
 		case d != nil && follows && !d.Lacking:
 			row.Follows++
 		case d != nil:
