@@ -8,18 +8,14 @@ local check = module.check
 local WRONG_TYPE, ARITY = 'ERR wrong type', "ERR wrong number of arguments for 'timer.new' command"
 local INTERVAL, NUMKEYS = 'ERR invalid interval', 'ERR invalid numkeys'
 
--- Map 1 has the function's keys and then its arguments, by position.
-local function words_of(timer) return timer:map(1):values() end
-
-local function set_words(timer, words)
-  for i, word in ipairs(words) do timer:map(1):set(module.key(i), word) end
-end
+-- The field words has the function's keys and then its arguments. As one string they take far less memory than in a map.
+local function words_of(timer) return cmsgpack.unpack(timer.words) end
 
 local function start(timer) timer:wake_at(math.min(module.now() + timer.interval, 2 ^ 53)) end
 local function remaining(timer) return math.max(timer:deadline() - module.now(), 0) end
 
 local Timer = module.type{
-  name = 'timer-tzw', fields = {'name:string', 'interval', 'loop', 'numkeys'},
+  name = 'timer-tzw', fields = {'name:string', 'words:string', 'interval', 'loop', 'numkeys'},
   wake = function(timer)
     local name, numkeys, words = timer.name, timer.numkeys, words_of(timer)
     if timer.loop == 1 then start(timer) else timer:delete() end -- first, because the function may kill or replace its timer
@@ -40,7 +36,7 @@ local Timer = module.type{
       _, timer.name, timer.numkeys, timer.interval, timer.loop = read('ssiii') -- the first is the name of the key
       check(timer.numkeys >= 0 and timer.numkeys <= #words, NUMKEYS)
       check(timer.loop == 0 and timer.interval >= 0 or timer.loop == 1 and timer.interval > 0, INTERVAL)
-      set_words(timer, words)
+      timer.words = cmsgpack.pack(words)
       start(timer)
     end,
   },
@@ -66,7 +62,7 @@ module.command{
     if old then old:delete() elseif other then redis.call('DEL', key) end
     local timer = Timer.create(key)
     timer.name, timer.interval, timer.loop, timer.numkeys = name, interval, loop and 1 or 0, numkeys
-    set_words(timer, words)
+    timer.words = cmsgpack.pack(words)
     start(timer)
     return old and 0 or 1
   end,
