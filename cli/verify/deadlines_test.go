@@ -26,10 +26,12 @@ func TestWritesOfDeadlines(t *testing.T) {
 			Commands: command.NewTable(command.Families()...), Modules: Modules{ports: []*port{{Inspected: &scripting.Inspected{Wakes: true}}}}}}
 		for side, s := range v.Servers {
 			var log strings.Builder
-			if side == 1 { // the call has opened a value that was due
-				log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"` + "\n" + `1.0 [0 lua] "PUBLISH" "c" "m"` + "\n")
-			}
-			log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"` + "\n" + `1.0 [0 lua] "SET" "in a call" "1"` + "\n" + `1.0 [0 127.0.0.1:1] "ECHO" "-"` + "\n")
+			log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"
+1.0 [0 lua] "SET" "in a call" "1"
+1.0 [0 lua] "FCALL" "f" "0"
+1.0 [0 lua] "SET" "for a call" "1"
+1.0 [0 127.0.0.1:1] "ECHO" "-"
+`)
 			for timer := range 20 {
 				if side == 0 {
 					log.WriteString(strings.Repeat(fmt.Sprintf("1.0 [0 ] \"FCALL\" \"f\" \"0\"\n1.0 [0 lua] \"incr\" \"k%d\"\n", timer), 4))
@@ -39,14 +41,13 @@ func TestWritesOfDeadlines(t *testing.T) {
 			}
 			s.monitor = NewServer("", nil)
 			s.monitor.in.Reset(strings.NewReader(log.String() + `1.0 [0 127.0.0.1:1] "ECHO" "."` + "\n"))
-			calls := make([]effects, 1)
-			if err := v.readEffects(s, calls); err != nil || len(calls[0].messages) > 0 {
-				t.Fatalf("the call has the messages %v of a deadline, or: %v", calls[0].messages, err)
+			if err := v.readEffects(s, make([]effects, 1)); err != nil {
+				t.Fatal(err)
 			}
 		}
 		v.compareWoken()
-		if row := v.rows["(deadlines)"]; row.Calls != 20 || row.Raced != tt.raced || row.Different != tt.differs {
-			t.Errorf("%s: %+v, want 20 commands, %d under expiry and %d different", tt.name, row, tt.raced, tt.differs)
+		if row := v.rows["(deadlines)"]; row.Calls != 21 || row.Raced != tt.raced || row.Different != tt.differs {
+			t.Errorf("%s: %+v, want 21 commands, %d under expiry and %d different", tt.name, row, tt.raced, tt.differs)
 		}
 		if !v.isWoken(monitorlog.Key{Name: "k1"}) || v.isWoken(monitorlog.Key{Name: "read"}) || v.isWoken(monitorlog.Key{Name: "in a call"}) {
 			t.Errorf("%s: the keys that deadlines have written are %v", tt.name, v.Servers[0].wokenKeys)

@@ -76,7 +76,7 @@ type Row struct {
 
 	recorded map[string]int // calls that have issued each command in the log
 	replayed map[string]bool
-	woken    int // of Raced, the calls on keys that deadlines write. Those writes have a row of their own
+	woken    int  // of Raced, the calls on keys that deadlines write. Those writes have a row of their own
 	unproven bool // it has missed a common command
 	unheard  bool // it has published, and only one side has MONITOR
 }

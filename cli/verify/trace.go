@@ -114,8 +114,6 @@ func (v *Verifier) listen(s *Server, read, work func() error) error {
 func (v *Verifier) readEffects(s *Server, calls []effects) error {
 	marker := `"ECHO" "` + v.token
 	var call, current *effects
-	var issued [][2]string // since the last marker: the lines of scripts, and their words
-	last := -1
 	for {
 		line, err := s.monitor.in.ReadString('\n')
 		if err != nil {
@@ -132,15 +130,7 @@ func (v *Verifier) readEffects(s *Server, calls []effects) error {
 		case marked && text == endOfBatch:
 			return nil
 		case marked && err == nil && number < len(calls):
-			if number <= last { // evald has rolled the unit back, has woken a value, and begins again
-				for _, l := range issued {
-					v.noteWoken(s, l[0], l[1], false)
-				}
-				for i := number; i <= last; i++ {
-					calls[i] = effects{edited: calls[i].edited}
-				}
-			}
-			call, current, issued, last = &calls[number], &calls[number], nil, number
+			call, current = &calls[number], &calls[number]
 		case marked:
 			call, current = nil, nil
 		case strings.HasSuffix(head, " "+monitorlog.CallbackClient):
@@ -150,11 +140,10 @@ func (v *Verifier) readEffects(s *Server, calls []effects) error {
 			v.noteWoken(s, line, words, true)
 		case !strings.HasSuffix(head, " "+monitorlog.ScriptClient):
 			current = call
+		case v.portWakes() && strings.HasPrefix(strings.ToLower(words), `"fcall`): // only wake can, for which the call has had to wait
+			current = nil
 		case current != nil:
 			v.addEffect(current, line, words)
-			if call != nil && v.portWakes() {
-				issued = append(issued, [2]string{line, words})
-			}
 		default:
 			v.noteWoken(s, line, words, false)
 		}
@@ -245,6 +234,9 @@ func (v *Verifier) compareEffects(row *Row, c Call, sides [2]*effects) *Differen
 				row.recorded[name]++
 			}
 		}
+	}
+	if v.portWakes() && v.ofModule(c.Request) { // MONITOR hides a C module's messages, and shows those of a wake-up as the call's
+		return nil
 	}
 	return v.compareMessages(row, sides)
 }
