@@ -174,7 +174,7 @@ func checkReplayTarget(name string, info reply.Info, allowData bool) error {
 	return nil
 }
 
-// crashed returns the name of a server of --addr that has accepted the replay and now refuses connections, or "".
+// crashed returns the name of a server of --addr that has accepted the replay and is now gone, or "".
 func (s *verifySides) crashed(ctx context.Context) string {
 	for side := 0; side < s.remote && s.checked && ctx.Err() == nil; side++ {
 		e := s.endpoints[side]
@@ -183,7 +183,8 @@ func (s *verifySides) crashed(ctx context.Context) string {
 		if err == nil { // a process that is ending may still accept the connection
 			_, err = verify.NewServer("", conn).Info()
 		}
-		if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ENOENT) || errors.Is(err, io.EOF) {
+		gone := []error{syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.ENOENT, io.EOF}
+		if slices.ContainsFunc(gone, func(cause error) bool { return errors.Is(err, cause) }) {
 			s.down[side] = true
 			return s.Servers[side].Name
 		}

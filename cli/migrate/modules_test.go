@@ -178,7 +178,8 @@ func TestTimesInsideValues(t *testing.T) {
 		v.codecs, v.deployed["some-type"], v.port, v.portStarted = codecs, true, m.To, time.Now().Add(-time.Hour)
 		same, err := v.equal("k", [2]dump{{tt.from, -1, now}, {tt.to, -1, now}}, 0)
 		if err != nil || same != tt.same || (v.lateBy > 0) != tt.late || len(v.lossy) > 0 {
-			t.Errorf("%s: equal is %v, late by %v, lossy %v, %v; want %v, late: %v", tt.name, same, v.lateBy, v.lossy, err, tt.same, tt.late)
+			t.Errorf("%s: equal is %v, late by %v, lossy %v, %v; want %v, late: %v", tt.name, same, v.lateBy, v.lossy, err,
+				tt.same, tt.late)
 		}
 	}
 }

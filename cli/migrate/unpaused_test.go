@@ -65,7 +65,8 @@ func TestVerificationWithoutAPause(t *testing.T) {
 		l.linked()
 		l.withTimers()
 		for _, f := range []*fake{l.from, l.to} {
-			f.info["db0"], f.replies["SCAN"], f.replies["EXISTS"], f.replies["PEXPIRETIME"] = "keys=1", "*2\r\n"+bulk("0")+array("k"), ":1\r\n", ":-1\r\n"
+			f.info["db0"], f.replies["SCAN"] = "keys=1", "*2\r\n"+bulk("0")+array("k")
+			f.replies["EXISTS"], f.replies["PEXPIRETIME"] = ":1\r\n", ":-1\r\n"
 			f.on["DUMP"] = func() {
 				if busy {
 					writes++
@@ -133,7 +134,8 @@ func TestDroppedTimersAreRestored(t *testing.T) {
 	l.from.replies["EVAL "+restoreAbsent+" 1 dropped 0 "+string(timesValue("a", 0, 0))] = ":1\r\n"
 	calls := 0
 	l.from.on["EVAL"] = func() { calls++ }
-	if err := l.restoreDropped(t.Context(), l.From, l.To); err != nil || calls != 1 || !strings.Contains(l.output.String(), "restored 1 key") {
+	err := l.restoreDropped(t.Context(), l.From, l.To)
+	if err != nil || calls != 1 || !strings.Contains(l.output.String(), "restored 1 key") {
 		t.Errorf("%d keys were sent, want 1: %v\n%s", calls, err, &l.output)
 	}
 }

@@ -322,8 +322,8 @@ func (v *verifier) equal(key string, sides [2]dump, took int64) (bool, error) {
 		v.noteMismatch(key, []string{fmt.Sprint(sides[0].expireAt)})
 		return false, nil
 	}
-	// A relative time starts to run when it reaches a replica: To now, or the port before a cutover. Neither link can have lagged for longer
-	// than the port has been up.
+	// A relative time starts to run when it reaches a replica: To now, or the port before a cutover. Neither link can have lagged for
+	// longer than the port has been up.
 	tolerance := moduledump.Tolerance{Lag: expirySlack + took}
 	if v.port != nil {
 		tolerance.Late[1] = time.Since(v.portStarted).Milliseconds()
@@ -371,8 +371,8 @@ func (v *verifier) digest(key string, d dump, now int64, other *moduledump.Value
 // checkPorts reports what the comparison has noticed about the modules.
 func (v *verifier) checkPorts() error {
 	r := report{Migration: v.Migration}
-	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on one side, such as %.80q. That is expected if the C module saves or "+
-		"replicates relative times, and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
+	r.warning(v.lateBy > 0, "keys or their parts expire up to %v later on one side, such as %.80q. That is expected if the C module "+
+		"saves or replicates relative times, and the link has lagged that much. Otherwise check the port", v.lateBy, v.lateKey)
 	r.warning(len(v.busy) > 0, "%d key(s) kept changing, and only what stayed the same for a while was compared: %.80q", len(v.busy),
 		v.busy[:min(len(v.busy), shownKeys)])
 	for _, name := range slices.Sorted(maps.Keys(v.lossy)) {

@@ -23,7 +23,8 @@ func TestWritesOfDeadlines(t *testing.T) {
 		{"twice", func(int) int { return 8 }, 0, 20},
 	} {
 		v := &Verifier{rows: map[string]*Row{}, Options: Options{Servers: [2]*Server{NewServer("", nil), NewServer("", nil)},
-			Commands: command.NewTable(command.Families()...), Modules: Modules{ports: []*port{{Inspected: &scripting.Inspected{Wakes: true}}}}}}
+			Commands: command.NewTable(command.Families()...),
+			Modules:  Modules{ports: []*port{{Inspected: &scripting.Inspected{Wakes: true}}}}}}
 		for side, s := range v.Servers {
 			var log strings.Builder
 			log.WriteString(`1.0 [0 127.0.0.1:1] "ECHO" "0"
@@ -36,7 +37,8 @@ func TestWritesOfDeadlines(t *testing.T) {
 				if side == 0 {
 					log.WriteString(strings.Repeat(fmt.Sprintf("1.0 [0 ] \"FCALL\" \"f\" \"0\"\n1.0 [0 lua] \"incr\" \"k%d\"\n", timer), 4))
 				} else {
-					log.WriteString(strings.Repeat(fmt.Sprintf("1.0 [0 lua] \"INCR\" \"k%d\"\n1.0 [0 lua] \"GET\" \"read\"\n", timer), tt.runs(timer)))
+					log.WriteString(strings.Repeat(fmt.Sprintf("1.0 [0 lua] \"INCR\" \"k%d\"\n1.0 [0 lua] \"GET\" \"read\"\n", timer),
+						tt.runs(timer)))
 				}
 			}
 			s.monitor = NewServer("", nil)
@@ -49,7 +51,8 @@ func TestWritesOfDeadlines(t *testing.T) {
 		if row := v.rows["(deadlines)"]; row.Calls != 21 || row.Raced != tt.raced || row.Different != tt.differs {
 			t.Errorf("%s: %+v, want 21 commands, %d under expiry and %d different", tt.name, row, tt.raced, tt.differs)
 		}
-		if !v.isWoken(monitorlog.Key{Name: "k1"}) || v.isWoken(monitorlog.Key{Name: "read"}) || v.isWoken(monitorlog.Key{Name: "in a call"}) {
+		if !v.isWoken(monitorlog.Key{Name: "k1"}) || v.isWoken(monitorlog.Key{Name: "read"}) ||
+			v.isWoken(monitorlog.Key{Name: "in a call"}) {
 			t.Errorf("%s: the keys that deadlines have written are %v", tt.name, v.Servers[0].wokenKeys)
 		}
 	}

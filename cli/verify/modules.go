@@ -178,7 +178,8 @@ func (m *Modules) Loads(side int, key monitorlog.Key, payload []byte) {
 	if m.loadBegan.IsZero() {
 		m.loadBegan = time.Now()
 	}
-	if value, err := moduledump.Read(m.codecs[name], key.Name, payload, 0); err == nil && (value.Relative() || value.Period > 0) {
+	value, err := moduledump.Read(m.codecs[name], key.Name, payload, 0)
+	if err == nil && (value.Relative() || value.Period > 0) {
 		m.relative[key] = true
 	}
 }
