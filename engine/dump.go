@@ -53,7 +53,9 @@ func (db *DB) dumpEntry(key []byte, e entry, a rdb.Attributes, parts bool) ([]by
 	codec := db.ks.Codecs[string(m.header().name())]
 	payload, err := db.ks.Codecs.dump(&m, &db.ks.dumper, yield)
 	if parts && err == nil && codec.partial() {
-		a = a.With(attribute.ModuleParts, dumpRaw(&m, &rdb.Writer{NoCompression: db.ks.dumper.NoCompression}, yield))
+		const worthCompressing = 16 << 10 // a new writer's table takes as long to make as compressing this many bytes
+		w := rdb.Writer{NoCompression: db.ks.dumper.NoCompression || m.Size() < worthCompressing}
+		a = a.With(attribute.ModuleParts, dumpRaw(&m, &w, yield))
 	}
 	return payload, a, err
 }

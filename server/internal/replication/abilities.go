@@ -31,7 +31,9 @@ func (d *downstream) askAbilities(p *Replica) {
 	}
 	addr, password := d.loginOf(p)
 	answer, dialer, libraries := make(chan abilities, 1), d.dialer(), slices.Clone(d.Libraries(attribute.Redis))
-	q := redisrepl.Question{Types: d.moduleTypes(), PortCommands: func() (map[string][]string, error) { return d.portCommands(libraries) }}
+	files := d.ModuleFiles()
+	q := redisrepl.Question{Types: d.moduleTypes(),
+		PortCommands: func() (map[string][]string, error) { return d.portCommands(libraries, files) }}
 	p.asking = answer
 	go func() {
 		a, err := redisrepl.AskAbilities(addr, dialer, password, q)
@@ -48,13 +50,15 @@ func (h *Host) moduleTypes() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(h.KS.Codecs)), func(name string) bool { return len(name) != rdb.ModuleNameLength })
 }
 
-// portCommands returns for each type in a payload of FUNCTION DUMP the commands of its library, and of those that require it. Any
+// portCommands returns for each type in payloads of FUNCTION DUMP the commands of its library, and of those that require it. Any
 // goroutine may call it.
-func (h *Host) portCommands(libraries []byte) (map[string][]string, error) {
-	list, _ := rdb.DecodeFunctions(libraries) // the payload is this server's own
+func (h *Host) portCommands(payloads ...[]byte) (map[string][]string, error) {
 	var sources []string
-	for _, source := range list {
-		sources = append(sources, string(source))
+	for _, payload := range payloads {
+		list, _ := rdb.DecodeFunctions(payload) // it is this server's own, or nil
+		for _, source := range list {
+			sources = append(sources, string(source))
+		}
 	}
 	modules, err := h.InspectModules(sources)
 	commands := map[string][]string{}
