@@ -3,6 +3,7 @@ package replication
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -68,6 +69,16 @@ func TestReplicaGetsWhatItCanLoad(t *testing.T) {
 		replica.Await(own.Try("DBSIZE"), "DBSIZE")
 		replica.Want("[a]", "TRAILLIST trail")
 	}, redistest.Redis88, redistest.Valkey91)
+}
+
+func TestReplicaHasTheOriginalOfAModuleFile(t *testing.T) {
+	t.Parallel()
+	file, err := filepath.Abs(portFile)
+	check(t, err)
+	own, replica := startEvald(t, "--loadmodule", file), startOriginal(t, redistest.Redis88)
+	own.Do("TRAILADD trail a")
+	replica.replicaOf(own.Addr)
+	replica.Await("[a]", "TRAILLIST trail")
 }
 
 func TestFullSyncWithABoundaryField(t *testing.T) {
