@@ -49,14 +49,15 @@ local function open(key)
 end
 
 module.command{
-  syntax = 'TIMER.NEW key function milliseconds:integer [LOOP] numkeys:integer [word...]',
+  syntax = 'TIMER.NEW key function milliseconds:integer [LOOP] numkeys [word...]',
   summary = 'Replaces a key by a timer. Returns 0 if it was a timer, and otherwise 1.',
   flags = {'verbatim', 'run-as-owner'}, -- so that the caller needs no permission for DEL
-  errors = {milliseconds = INTERVAL, numkeys = NUMKEYS, arity = ARITY},
+  errors = {milliseconds = INTERVAL, arity = ARITY},
   callback = function(key, name, interval, loop, numkeys, words)
     words = words or {}
     check(interval > 0, INTERVAL)
-    check(numkeys >= 0, NUMKEYS)
+    numkeys = module.integer(numkeys) and tonumber(numkeys) -- not in the syntax, because the original reports a bad interval first
+    check(numkeys and numkeys >= 0, NUMKEYS)
     check(numkeys <= #words, ARITY)
     local old, other = Timer.find(key)
     if old then old:delete() elseif other then redis.call('DEL', key) end
